@@ -7,12 +7,12 @@ namespace quorate::server {
 
 void Server::assemble_pipeline() {
   Replica& r = replica_;
-  r.scheduler = std::make_unique<Scheduler>(*r.runtime.executor, [&r] { r.pipeline->turn(*r.cluster); });
+  r.scheduler = std::make_unique<Scheduler>(*r.env.runtime.executor, [&r] { r.pipeline->turn(*r.cluster); });
   r.reads = std::make_unique<ReadBarriers>(
-      ReadBarriers::Parts{*r.scheduler, *r.raft, *r.metrics, r.request_timeout_ns()});
+      ReadBarriers::Parts{*r.scheduler, *r.raft, *r.env.metrics, r.env.request_timeout_ns()});
   r.appender = std::make_unique<LogAppender>(
       LogAppender::Parts{.scheduler = *r.scheduler,
-                         .log = r.runtime.log,
+                         .log = r.env.runtime.log,
                          .raft = *r.raft,
                          .wal = *r.wal,
                          .has_clients = [this] { return !context_.calls().empty(); },
@@ -25,23 +25,23 @@ void Server::assemble_pipeline() {
     r.cluster->peers()->call_on(lane, member, method, std::move(request), deadline_ns, std::move(done));
   };
   r.leader_client = std::make_unique<LeaderClient>(
-      LeaderClient::Parts{*r.runtime.executor, *r.raft, is_connected, call_member,
+      LeaderClient::Parts{*r.env.runtime.executor, *r.raft, is_connected, call_member,
                           std::bind_front(&PeerService::answer_as_leader, &peer_service_)});
   r.member_health = std::make_unique<MemberHealth>(
-      MemberHealth::Parts{r.runtime.executor->clock(), r.options, *r.raft, r.membership, *r.wal, *r.appender,
-                          r.store, r.snapshots, is_connected, r.environment.stuck_read_ns},
-      DiskHealth(r.runtime.log, r.options.election_ms * 1'000'000, r.data_dir.wal_directory(),
-                 r.options.data_directory));
+      MemberHealth::Parts{r.env.runtime.executor->clock(), r.env.options, *r.raft, r.membership, *r.wal,
+                          *r.appender, r.store, r.snapshots, is_connected, r.env.host.stuck_read_ns},
+      DiskHealth(r.env.runtime.log, r.env.options.election_ms * 1'000'000, r.env.data_dir.wal_directory(),
+                 r.env.options.data_directory));
   uint32_t first_request = 0;
-  r.runtime.random->fill(&first_request, sizeof first_request);
+  r.env.runtime.random->fill(&first_request, sizeof first_request);
   const auto authorize = [this](const EntryView& entry) { return context_.authorizer().check_entry(entry); };
   r.proposals = std::make_unique<Proposals>(Proposals::Parts{
       .scheduler = *r.scheduler,
       .raft = *r.raft,
       .health = *r.member_health,
       .leader = *r.leader_client,
-      .max_queued_bytes = r.options.budget.proposals(),
-      .timeout_ns = r.request_timeout_ns(),
+      .max_queued_bytes = r.env.options.budget.proposals(),
+      .timeout_ns = r.env.request_timeout_ns(),
       .first_request = uint64_t{first_request} << 24,
       .authorize = [&r, authorize](const plugin::Buffer& entry) {
         const std::optional<EntryView> view = r.auth.enabled() ? decode_entry(entry) : std::nullopt;
@@ -50,17 +50,17 @@ void Server::assemble_pipeline() {
   r.forwarded = std::make_unique<ForwardedProposals>(
       ForwardedProposals::Parts{*r.scheduler, *r.raft, *r.proposals, authorize});
   r.apply_queue = std::make_unique<ApplyQueue>(
-      ApplyQueue::Parts{*r.scheduler, r.runtime.log, *r.raft, *r.member_health, *r.proposals, *r.reads,
-                        r.applier, r.store, r.slow_log, *r.metrics},
+      ApplyQueue::Parts{*r.scheduler, r.env.runtime.log, *r.raft, *r.member_health, *r.proposals, *r.reads,
+                        r.applier, r.store, r.env.slow_log, *r.env.metrics},
       apply_events());
   r.retention = std::make_unique<LogRetention>(
-      r.runtime, *r.raft, *r.wal, r.options.budget.lagging_log(),
+      r.env.runtime, *r.raft, *r.wal, r.env.options.budget.lagging_log(),
       LogRetention::Hooks{
-          .max_bytes = [&r] { return std::max(r.options.retained_log_bytes, r.store->logical_size()); },
+          .max_bytes = [&r] { return std::max(r.env.options.retained_log_bytes, r.store->logical_size()); },
           .store_bytes = [&r] { return r.store->logical_size(); },
           .out_of_space = [&r] { return r.member_health->is_out_of_space(); },
           .on_fed = [&r] { r.scheduler->schedule(); }});
-  r.pipeline = std::make_unique<Pipeline>(Pipeline::Parts{.runtime = r.runtime,
+  r.pipeline = std::make_unique<Pipeline>(Pipeline::Parts{.runtime = r.env.runtime,
                                                           .scheduler = *r.scheduler,
                                                           .reads = *r.reads,
                                                           .appender = *r.appender,
@@ -69,7 +69,7 @@ void Server::assemble_pipeline() {
                                                           .apply_queue = *r.apply_queue,
                                                           .retention = *r.retention,
                                                           .raft = *r.raft,
-                                                          .budget = r.options.budget},
+                                                          .budget = r.env.options.budget},
                                           pipeline_events());
 }
 
@@ -78,26 +78,26 @@ void Server::assemble_cluster() {
   // A copy of the log matters only if other members rely on what it acknowledged, and it is not known to be
   // lost.
   const bool copy_matters = r.membership.members().size() > 1 && r.metadata.config != kRelearns;
-  r.stamp = std::make_unique<Stamp>(r.runtime, r.data_dir.wal_directory(), copy_matters);
+  r.stamp = std::make_unique<Stamp>(r.env.runtime, r.env.data_dir.wal_directory(), copy_matters);
   r.vote_guard = std::make_unique<VoteGuard>(
-      VoteGuard::Parts{.clock = r.runtime.executor->clock(),
-                       .log = r.runtime.log,
+      VoteGuard::Parts{.clock = r.env.runtime.executor->clock(),
+                       .log = r.env.runtime.log,
                        .raft = *r.raft,
                        .membership = r.membership,
                        .leader = *r.leader_client,
-                       .election_ns = r.options.election_ms * 1'000'000,
+                       .election_ns = r.env.options.election_ms * 1'000'000,
                        .log_is_copy = r.stamp->is_copy(),
                        .store_note = std::bind_front(&PeerService::store_note, &peer_service_)},
       r.metadata.config);
   r.removal = std::make_unique<RemovalDetector>(RemovalDetector::Parts{
-      r.runtime.executor->clock(), r.runtime.log, *r.raft, r.membership, [this] { on_removed(); }});
+      r.env.runtime.executor->clock(), r.env.runtime.log, *r.raft, r.membership, [this] { on_removed(); }});
   Cluster::Hooks hooks = peer_service_.cluster_hooks();
   hooks.on_fatal = [this](const std::string& why) { fatal(why); };
   hooks.is_busy = [this] { return replica_.snapshots->pinned() != Index(UINT64_MAX) || standby_.is_busy(); };
-  const auto twin_marker = std::make_shared<TwinMarker>(r.runtime, r.data_dir);
+  const auto twin_marker = std::make_shared<TwinMarker>(r.env.runtime, r.env.data_dir);
   hooks.on_copy = [twin_marker](bool is_copy) { twin_marker->set(is_copy); };
-  r.cluster = std::make_unique<Cluster>(Cluster::Parts{.runtime = r.runtime,
-                                                       .dialer = r.environment.dialer,
+  r.cluster = std::make_unique<Cluster>(Cluster::Parts{.runtime = r.env.runtime,
+                                                       .dialer = r.env.host.dialer,
                                                        .raft = *r.raft,
                                                        .scheduler = *r.scheduler,
                                                        .health = *r.member_health,
@@ -108,8 +108,8 @@ void Server::assemble_cluster() {
                                                        .pipeline = *r.pipeline,
                                                        .wal = *r.wal,
                                                        .membership = r.membership,
-                                                       .options = r.options,
-                                                       .metrics = *r.metrics,
+                                                       .options = r.env.options,
+                                                       .metrics = *r.env.metrics,
                                                        .node_id = r.metadata.node_id,
                                                        .is_copy = twin_marker->is_set()},
                                         std::move(hooks));
@@ -127,10 +127,10 @@ void Server::assemble_leases() {
     return context_.admin().require_protocol(peer::kLeaseCheckpointVersion, "lease checkpoints");
   };
   leases_ = std::make_unique<LeaseKeeper>(
-      LeaseKeeper::Parts{*r.runtime.executor, r.lessor, *r.member_health, *r.proposals, *r.reads,
-                         *r.apply_queue, r.auth, r.standby, r.stopping, *r.metrics, authorize},
-      LeaseCheckpointer::Parts{*r.scheduler, r.runtime.log, r.lessor, *r.proposals, r.stopping,
-                               r.options.lease_checkpoint_interval_ns, started_ns_, check_versions});
+      LeaseKeeper::Parts{*r.env.runtime.executor, r.lessor, *r.member_health, *r.proposals, *r.reads,
+                         *r.apply_queue, r.auth, r.standby, r.stopping, *r.env.metrics, authorize},
+      LeaseCheckpointer::Parts{*r.scheduler, r.env.runtime.log, r.lessor, *r.proposals, r.stopping,
+                               r.env.options.lease_checkpoint_interval_ns, started_ns_, check_versions});
 }
 
 }  // namespace quorate::server

@@ -17,13 +17,13 @@ using plugin::Code;
 using plugin::Status;
 
 Status Bootstrap::open() {
-  const NodeOptions& options = replica_.options;
-  if (Status s = replica_.data_dir.open(files(), options.data_directory, options.wal_directory); !s.ok())
+  const NodeOptions& options = replica_.env.options;
+  if (Status s = replica_.env.data_dir.open(files(), options.data_directory, options.wal_directory); !s.ok())
     return s;
-  const ForceMarker marker(files(), replica_.data_dir);
+  const ForceMarker marker(files(), replica_.env.data_dir);
   if (Status s = options.force_new_cluster ? Status() : marker.remove(); !s.ok()) return s;
   LogNote note;
-  Status status = read_note(files(), replica_.data_dir.path(kNewLog), &note);
+  Status status = read_note(files(), replica_.env.data_dir.path(kNewLog), &note);
   if (status.code() != Code::kNotFound) {
     if (!status.ok()) return status;
     if (status = renew_log(note); !status.ok()) return status;
@@ -38,7 +38,7 @@ Status Bootstrap::open() {
   if (Status s = options.force_new_cluster ? marker.write(Index(), {}) : Status(); !s.ok()) return s;
   if (Status s = save_root_setup(replica_, !options.join_existing); !s.ok()) return s;
   if (options.join_existing) {
-    if (replica_.environment.dialer == nullptr)
+    if (replica_.env.host.dialer == nullptr)
       return Status(Code::kUnsupported, "a running cluster cannot be joined without a peer transport");
     replica_.joining = true;
     return {};
@@ -51,7 +51,7 @@ Status Bootstrap::open() {
 
 // Computes the ids as etcd does and writes the first Base. From then on the data directory decides.
 Status Bootstrap::found_cluster() {
-  const NodeOptions& options = replica_.options;
+  const NodeOptions& options = replica_.env.options;
   Membership& membership = replica_.membership;
   std::vector<MemberId> ids;
   for (const auto& [name, urls] : options.initial_cluster) {
@@ -74,24 +74,25 @@ wal::Metadata Bootstrap::new_metadata() const {
   wal::Metadata metadata{.cluster = ClusterId(replica_.membership.cluster_id),
                          .member = MemberId(replica_.membership.self)};
   metadata.node_id.resize(16);
-  replica_.runtime.random->fill(metadata.node_id.data(), metadata.node_id.size());
+  replica_.env.runtime.random->fill(metadata.node_id.data(), metadata.node_id.size());
   return metadata;
 }
 
 Status Bootstrap::create_log(wal::Base base, const wal::Metadata& metadata, Term term) {
-  if (Status s = replica_.data_dir.new_engine_directory(replica_.options.engine_name, &base.directory);
+  if (Status s =
+          replica_.env.data_dir.new_engine_directory(replica_.env.options.engine_name, &base.directory);
       !s.ok())
     return s;
   std::unique_ptr<wal::Wal> created;
-  return wal::Wal::create(replica_.runtime, replica_.wal_options(), metadata, base, {term, MemberId()},
-                          &created);
+  return wal::Wal::create(replica_.env.runtime, replica_.env.wal_options(), metadata, base,
+                          {term, MemberId()}, &created);
 }
 
 void Bootstrap::join(UniqueFunction<void(const Status&)> done) {
   if (!must_be_silent_.empty()) return check_silence(std::move(done));
   std::vector<std::vector<std::string>> others;
-  for (const auto& [name, urls] : replica_.options.initial_cluster) {
-    if (name != replica_.options.name) others.push_back(urls);
+  for (const auto& [name, urls] : replica_.env.options.initial_cluster) {
+    if (name != replica_.env.options.name) others.push_back(urls);
   }
   // No client is served yet, so the loop may wait for the disk. The log begins empty: the leader sends a
   // snapshot first, and with it the voters.
@@ -103,28 +104,29 @@ void Bootstrap::join(UniqueFunction<void(const Status&)> done) {
     }
     done(status.ok() ? open_existing() : status);
   };
-  joiner_ = std::make_unique<Joiner>(replica_.runtime, *replica_.environment.dialer, std::move(others),
-                                     own_peer_urls(replica_.options), std::move(joined));
+  joiner_ = std::make_unique<Joiner>(replica_.env.runtime, *replica_.env.host.dialer, std::move(others),
+                                     own_peer_urls(replica_.env.options), std::move(joined));
 }
 
 // ---- An existing member
 
 // not_found: there is no log.
 Status Bootstrap::open_existing() {
-  const DataDir& directory = replica_.data_dir;
+  const DataDir& directory = replica_.env.data_dir;
   wal::Recovered log;
   wal::Wal::Opener open_log;
-  Status status = read_checked_log(replica_.runtime, directory, replica_.wal_options(), &log, &open_log);
+  Status status =
+      read_checked_log(replica_.env.runtime, directory, replica_.env.wal_options(), &log, &open_log);
   NewLog new_log;
   if (log.corruption) {
     status = rules().on_damaged_log(status, log, &new_log);
     if (status.ok()) status = begin_new_log(new_log);
     if (status.ok())
-      status = read_checked_log(replica_.runtime, directory, replica_.wal_options(), &log, &open_log);
+      status = read_checked_log(replica_.env.runtime, directory, replica_.env.wal_options(), &log, &open_log);
   }
   if (!status.ok()) return status;
   // When a majority is lost, operators find the member with the longest log by this line.
-  log_info(replica_.runtime.log, "the write-ahead log was read",
+  log_info(replica_.env.runtime.log, "the write-ahead log was read",
            {{"last-term", log.last.term}, {"last-index", log.last.index}});
 
   if (status = decide_force(log); !status.ok()) return status;
@@ -148,20 +150,20 @@ Status Bootstrap::open_existing() {
 }
 
 Status Bootstrap::open_store(const wal::Recovered& log, mvcc::Recovered* recovered) {
-  const NodeOptions& options = replica_.options;
+  const NodeOptions& options = replica_.env.options;
   const std::string engine(DataDir::engine_of(log.base.directory));
   if (Status s = rules().check_engine(engine); !s.ok()) return s;
   replica_.store_directory = log.base.directory;
   const auto open = [&](const std::string& path, const mvcc::StoreOptions& store) {
-    return mvcc::Store::open(replica_.runtime, replica_.environment.engine, path, options.engine_options,
+    return mvcc::Store::open(replica_.env.runtime, replica_.env.host.engine, path, options.engine_options,
                              store, store_events_(), &replica_.store, recovered);
   };
-  mvcc::StoreOptions store = replica_.store_options();
+  mvcc::StoreOptions store = replica_.env.store_options();
   if (forces_) {  // the member is ready only when the engine has synced the removals
     store.sync_entries = 1;
     store.sync_pause_ns = 0;
   }
-  return open_checked_store(files(), replica_.data_dir, log, store, open);
+  return open_checked_store(files(), replica_.env.data_dir, log, store, open);
 }
 
 // Rebuilds the replicated state and the Raft core from what was recovered.
@@ -174,7 +176,7 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   const bool state_lost = replica_.health == StateHealth::kRebuilding;
   if (!decode_members(state_lost ? members_in(log) : log.base.members, &membership))
     return Status(Code::kCorruption, "the member list in the write-ahead log is malformed");
-  if (membership.members().size() != 1 && replica_.environment.dialer == nullptr)
+  if (membership.members().size() != 1 && replica_.env.host.dialer == nullptr)
     return Status(Code::kUnsupported, "a cluster of several members needs a peer transport");
   replica_.metadata = log.metadata;
   replica_.base_members = log.base.members;
@@ -183,14 +185,14 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   if (forces_) {
     if (Status s = force_new_cluster(&log); !s.ok()) return s;
   }
-  replica_.ids = std::make_unique<api::IdGenerator>(MemberId(membership.self),
-                                                    replica_.runtime.executor->clock().unix_ns() / 1'000'000);
+  replica_.ids = std::make_unique<api::IdGenerator>(
+      MemberId(membership.self), replica_.env.runtime.executor->clock().unix_ns() / 1'000'000);
   restore_raft(std::move(log), recovered);
   return {};
 }
 
 void Bootstrap::restore_raft(wal::Recovered log, const mvcc::Recovered& recovered) {
-  const NodeOptions& options = replica_.options;
+  const NodeOptions& options = replica_.env.options;
   const Membership& membership = replica_.membership;
   const bool state_lost = replica_.health == StateHealth::kRebuilding;
   raft::Options raft_options =
@@ -198,7 +200,7 @@ void Bootstrap::restore_raft(wal::Recovered log, const mvcc::Recovered& recovere
                                static_cast<uint32_t>(options.election_ms));
   raft_options.id = MemberId(membership.self);
   raft_options.pre_vote = options.pre_vote;
-  replica_.runtime.random->fill(&raft_options.seed, sizeof raft_options.seed);
+  replica_.env.runtime.random->fill(&raft_options.seed, sizeof raft_options.seed);
   const Index applied = state_lost ? log.start.index : std::max(recovered.applied, log.base.index);
   replica_.auth_replay_pending =
       std::any_of(log.entries.begin(), log.entries.end(), [&](const raft::Entry& entry) {
@@ -219,17 +221,18 @@ void Bootstrap::restore_raft(wal::Recovered log, const mvcc::Recovered& recovere
 }
 
 Status Bootstrap::decide_force(const wal::Recovered& log) {
-  if (!replica_.options.force_new_cluster) return {};
+  if (!replica_.env.options.force_new_cluster) return {};
   ForceDecision decision;
-  if (Status s = ForceMarker(files(), replica_.data_dir).decide(log, membership_in(log), &decision); !s.ok())
+  if (Status s = ForceMarker(files(), replica_.env.data_dir).decide(log, membership_in(log), &decision);
+      !s.ok())
     return s;
-  if (!decision.if_silent.empty() && !were_silent_.has_value() && replica_.environment.dialer != nullptr) {
+  if (!decision.if_silent.empty() && !were_silent_.has_value() && replica_.env.host.dialer != nullptr) {
     must_be_silent_ = std::move(decision.if_silent);
     return {};
   }
   forces_ = decision.obeys && (decision.if_silent.empty() || were_silent_.value_or(false));
   if (forces_) return {};
-  log_warn(replica_.runtime.log,
+  log_warn(replica_.env.runtime.log,
            "--force-new-cluster is ignored, because it was already set before the current members were added",
            {{"action",
              "remove the flag. If the majority is lost for good, start this member once without the flag, "
@@ -241,7 +244,7 @@ void Bootstrap::check_silence(UniqueFunction<void(const Status&)> done) {
   std::vector<std::string> urls;
   for (const MemberInfo& member : must_be_silent_)
     urls.insert(urls.end(), member.peer_urls.begin(), member.peer_urls.end());
-  log_warn(replica_.runtime.log,
+  log_warn(replica_.env.runtime.log,
            "--force-new-cluster was already set before the current members were added; it is obeyed only if "
            "they are silent for 5 s",
            {{"peer-urls", urls}});
@@ -253,7 +256,7 @@ void Bootstrap::check_silence(UniqueFunction<void(const Status&)> done) {
     if (status.ok()) (void)warn_if_peer_urls_differ();
     done(status);
   };
-  silence_check_ = std::make_unique<SilenceCheck>(*replica_.runtime.executor, *replica_.environment.dialer,
+  silence_check_ = std::make_unique<SilenceCheck>(*replica_.env.runtime.executor, *replica_.env.host.dialer,
                                                   std::exchange(must_be_silent_, {}), std::move(checked));
 }
 
@@ -263,8 +266,8 @@ void Bootstrap::remember_force(const wal::Recovered& log) const {
     for (const auto& [id, info] : members.members()) ids.push_back(id);
   }
   // A full disk must not prevent the start.
-  if (Status s = ForceMarker(files(), replica_.data_dir).write(log.last.index, ids); !s.ok())
-    log_error(replica_.runtime.log,
+  if (Status s = ForceMarker(files(), replica_.env.data_dir).write(log.last.index, ids); !s.ok())
+    log_error(replica_.env.runtime.log,
               "cannot record the use of --force-new-cluster; remove the flag before you add members",
               {{"error", s.text()}});
 }
@@ -289,7 +292,7 @@ Status Bootstrap::force_new_cluster(wal::Recovered* log) {
     if (entry.type == raft::EntryType::kConfChange)
       entry = {entry.term, entry.index, raft::EntryType::kNoOp, {}};
   }
-  log_warn(replica_.runtime.log,
+  log_warn(replica_.env.runtime.log,
            "--force-new-cluster: continuing as a single-member cluster; all other members are removed "
            "permanently");
   return {};
@@ -297,7 +300,7 @@ Status Bootstrap::force_new_cluster(wal::Recovered* log) {
 
 bool Bootstrap::warn_if_peer_urls_differ() const {
   const MemberInfo* self = replica_.membership.find(replica_.membership.self);
-  const std::vector<std::string>& given = replica_.options.peer_urls;
+  const std::vector<std::string>& given = replica_.env.options.peer_urls;
   // A restart may leave the flag at its default.
   if (self == nullptr || replica_.membership.members().size() < 2 || given.empty() ||
       given.front() == "http://localhost:2380" || std::ranges::is_permutation(given, self->peer_urls))
@@ -309,7 +312,7 @@ bool Bootstrap::warn_if_peer_urls_differ() const {
   action +=
       ". That needs a leader: if there is none, restore the old flags, and change one member at a time. For "
       "https, see docs/operate/tls.md";
-  log_warn(replica_.runtime.log,
+  log_warn(replica_.env.runtime.log,
            "--initial-advertise-peer-urls is ignored because the data directory is initialized; the other "
            "members use the stored URLs",
            {{"stored-peer-urls", self->peer_urls}, {"action", action}});
@@ -317,7 +320,7 @@ bool Bootstrap::warn_if_peer_urls_differ() const {
 }
 
 void Bootstrap::warn_if_initial_cluster_differs() const {
-  const NodeOptions& options = replica_.options;
+  const NodeOptions& options = replica_.env.options;
   // Without the flag, the list holds this member alone.
   if (options.initial_cluster.size() < 2 || options.force_new_cluster) return;
   std::set<std::string> given, stored;
@@ -325,7 +328,7 @@ void Bootstrap::warn_if_initial_cluster_differs() const {
   for (const auto& [id, info] : replica_.membership.members())
     stored.insert(info.peer_urls.begin(), info.peer_urls.end());
   if (given == stored) return;
-  log_warn(replica_.runtime.log,
+  log_warn(replica_.env.runtime.log,
            "--initial-cluster is ignored because the data directory is initialized, and it differs from the "
            "stored members",
            {{"initial-cluster-peer-urls", std::vector(given.begin(), given.end())},
@@ -341,23 +344,23 @@ void Bootstrap::warn_if_initial_cluster_differs() const {
 Status Bootstrap::replace_lost_log() {
   NewLog new_log;
   const Status status = rules().on_lost_log(&new_log);
-  if (status.code() == Code::kCorruption) replica_.data_dir.leave_as_found();
+  if (status.code() == Code::kCorruption) replica_.env.data_dir.leave_as_found();
   return status.ok() ? begin_new_log(new_log) : status;
 }
 
 Status Bootstrap::begin_new_log(const NewLog& new_log) {
   const auto& [why, note] = new_log;
-  log_error(replica_.runtime.log,
+  log_error(replica_.env.runtime.log,
             why +
                 "; starting a new log and recovering from the other members. The old "
                 "files (*.damaged) are kept until that is done. If the others are lost, stop this member: " +
                 kSalvageHint);
-  if (Status s = write_note(files(), replica_.data_dir.path(kNewLog), note); !s.ok()) return s;
+  if (Status s = write_note(files(), replica_.env.data_dir.path(kNewLog), note); !s.ok()) return s;
   return renew_log(note);
 }
 
 Status Bootstrap::renew_log(const LogNote& note) {
-  const DataDir& data_dir = replica_.data_dir;
+  const DataDir& data_dir = replica_.env.data_dir;
   replica_.wal.reset();
   if (Status s = put_aside(files(), data_dir.member_directory(), data_dir.wal_directory()); !s.ok()) return s;
   wal::Metadata metadata = note.metadata;
@@ -371,30 +374,31 @@ Status Bootstrap::renew_log(const LogNote& note) {
 // It starts with an empty store, refuses clients, and asks for a snapshot.
 Status Bootstrap::replace_state(const Status& why, const wal::Recovered& log, mvcc::Recovered* recovered) {
   if (Status s = rules().on_damaged_state(why, log); !s.ok()) return s;
-  if (Status s = replica_.data_dir.remove_others(log.base.directory); !s.ok()) return s;
-  if (Status s = files().make_dir(replica_.data_dir.path(log.base.directory).c_str()); !s.ok()) return s;
+  if (Status s = replica_.env.data_dir.remove_others(log.base.directory); !s.ok()) return s;
+  if (Status s = files().make_dir(replica_.env.data_dir.path(log.base.directory).c_str()); !s.ok()) return s;
   if (is_complete(log)) {
     result_.replay_until = log.last.index;
     return replay_log(why, log, recovered);
   }
-  log_error(replica_.runtime.log, std::string(why.text()) + "; recovering the state from the other members");
+  log_error(replica_.env.runtime.log,
+            std::string(why.text()) + "; recovering the state from the other members");
   *recovered = {};
   result_.damaged_store = replica_.store_directory;
-  const NodeOptions& options = replica_.options;
-  if (Status s = replica_.data_dir.new_engine_directory(options.engine_name, &replica_.store_directory);
+  const NodeOptions& options = replica_.env.options;
+  if (Status s = replica_.env.data_dir.new_engine_directory(options.engine_name, &replica_.store_directory);
       !s.ok())
     return s;
   replica_.health = StateHealth::kRebuilding;
-  return mvcc::Store::open(replica_.runtime, replica_.environment.engine,
-                           replica_.data_dir.path(replica_.store_directory), options.engine_options,
-                           replica_.store_options(), store_events_(), &replica_.store, recovered);
+  return mvcc::Store::open(replica_.env.runtime, replica_.env.host.engine,
+                           replica_.env.data_dir.path(replica_.store_directory), options.engine_options,
+                           replica_.env.store_options(), store_events_(), &replica_.store, recovered);
 }
 
 // The log reaches back to the beginning, so it holds everything that the engine had.
 Status Bootstrap::replay_log(const Status& why, const wal::Recovered& log, mvcc::Recovered* recovered) {
   const wal::Base& base = log.base;
-  log_error(replica_.runtime.log, std::string(why.text()) + "; rebuilding the state from the log");
-  const DataDir& data_dir = replica_.data_dir;
+  log_error(replica_.env.runtime.log, std::string(why.text()) + "; rebuilding the state from the log");
+  const DataDir& data_dir = replica_.env.data_dir;
   if (Status s = put_engine_aside(files(), data_dir.member_directory(), base.directory); !s.ok()) return s;
   if (Status s = files().make_dir(data_dir.path(base.directory).c_str()); !s.ok()) return s;
   if (Status s = files().sync_dir(data_dir.member_directory().c_str()); !s.ok()) return s;
@@ -408,25 +412,25 @@ LogNote Bootstrap::identity() const {
   LogNote note{replica_.metadata,
                replica_.raft->term(),
                encode_members(replica_.membership),
-               replica_.options.wal_directory,
-               started_as(replica_.options),
-               replica_.options.data_directory};
+               replica_.env.options.wal_directory,
+               started_as(replica_.env.options),
+               replica_.env.options.data_directory};
   note.metadata.config = std::string(kRelearns);
   return note;
 }
 
 // Should this fail, the next start or change of members tries again.
 void Bootstrap::refresh_identity() const {
-  const std::string path = replica_.data_dir.path(kIdentity);
+  const std::string path = replica_.env.data_dir.path(kIdentity);
   LogNote known;
   if (!read_note(files(), path, &known).ok() || known != identity())
     (void)write_note(files(), path, identity());
 }
 
 void Bootstrap::update_identity() {
-  replica_.runtime.executor->offload(
+  replica_.env.runtime.executor->offload(
       Lane::kBulk,
-      [files = &files(), path = replica_.data_dir.path(kIdentity), note = identity()] {
+      [files = &files(), path = replica_.env.data_dir.path(kIdentity), note = identity()] {
         (void)write_note(*files, path, note);
       },
       [] {});

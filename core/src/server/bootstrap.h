@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "server/disk/open_rules.h"
+#include "server/member/replica.h"
 #include "server/replication/joiner.h"
-#include "server/replication/replica.h"
 #include "server/silence_check.h"
 
 namespace quorate::server {
@@ -54,9 +54,10 @@ class Bootstrap {
   void update_identity();
 
  private:
-  FileSystem& files() const { return *replica_.runtime.files; }
+  FileSystem& files() const { return *replica_.env.runtime.files; }
   OpenRules rules() const {
-    return {replica_.runtime, replica_.options, replica_.data_dir, replica_.environment.dialer != nullptr};
+    return {replica_.env.runtime, replica_.env.options, replica_.env.data_dir,
+            replica_.env.host.dialer != nullptr};
   }
 
   // ---- A new member

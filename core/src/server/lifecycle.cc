@@ -35,7 +35,7 @@ Compactor::Hooks compactor_hooks(Replica& replica) {
         });
     if (error) (*shared)(false);
   };
-  const CompactionSamplesFile file(replica.runtime, replica.data_dir.member_directory(),
+  const CompactionSamplesFile file(replica.env.runtime, replica.env.data_dir.member_directory(),
                                    replica.metadata.node_id);
   return {
       [&replica] { return replica.apply_queue->is_established_leader() && !replica.standby.is_standby(); },
@@ -111,10 +111,10 @@ Status Server::finish_open() {
 
 // Builds what runs on the state and the log that Bootstrap has recovered.
 void Server::assemble() {
-  const Runtime& runtime = replica_.runtime;
-  const NodeOptions& options = replica_.options;
+  const Runtime& runtime = replica_.env.runtime;
+  const NodeOptions& options = replica_.env.options;
   context_.init_header();
-  replica_.metrics->started_unix_ns = replica_.metrics->leader_since_unix_ns =
+  replica_.env.metrics->started_unix_ns = replica_.env.metrics->leader_since_unix_ns =
       runtime.executor->clock().unix_ns();
   watch::Options watch_options{.progress_interval_ns = options.watch_progress_interval_ns,
                                .max_response_bytes = options.max_request_bytes + (512u << 10),
@@ -159,13 +159,13 @@ void Server::drain(Task done) {
   if (!removed_) return transfer_leadership();
   // The others must hear from it that it knows, and its clients what was decided before.
   drain_timer_ =
-      replica_.runtime.executor->at(removed_ns_ + kRemovedPatience, [this] { transfer_leadership(); });
+      replica_.env.runtime.executor->at(removed_ns_ + kRemovedPatience, [this] { transfer_leadership(); });
 }
 
 // A leader transfers leadership first and serves until that is done, so that no election is needed.
 void Server::transfer_leadership() {
   const MemberId target = replica_.member_health->successor();
-  const uint64_t deadline_ns = replica_.now_ns() + replica_.options.election_ms * 1'000'000;
+  const uint64_t deadline_ns = replica_.env.now_ns() + replica_.env.options.election_ms * 1'000'000;
   const bool moves =
       target && replica_.cluster->transfer(target, deadline_ns, [this](bool) { finish_locks(); });
   if (!moves) finish_locks();
@@ -173,7 +173,7 @@ void Server::transfer_leadership() {
 
 // The keys of the locks' waiters are removed by calls, so the member serves until that is done.
 void Server::finish_locks() {
-  const uint64_t now = replica_.now_ns();
+  const uint64_t now = replica_.env.now_ns();
   const uint64_t timeout_ns = removed_ ? 0 : 5 * kSecond;  // the others do not respond to a removed member
   context_.lock_cleaner().finish(replica_.failed ? now : now + timeout_ns / 2,
                                  [this, deadline_ns = now + timeout_ns] { end_calls(deadline_ns); });
@@ -187,12 +187,12 @@ void finish_log(Replica& replica, TimerId& timer, uint64_t deadline_ns, Task don
   // Seals the log's last batch, so that damage to it cannot look like a torn tail later.
   if (replica.wal) replica.wal->idle_mark();
   if (!replica.wal || replica.joining || replica.failed || replica.cluster->alone() || replica.wal->idle() ||
-      replica.now_ns() >= deadline_ns)
-    return replica.runtime.executor->post(std::move(done));
-  timer = replica.runtime.executor->at(replica.now_ns() + kSecond / 1000,
-                                       [&replica, &timer, deadline_ns, done = std::move(done)]() mutable {
-                                         finish_log(replica, timer, deadline_ns, std::move(done));
-                                       });
+      replica.env.now_ns() >= deadline_ns)
+    return replica.env.runtime.executor->post(std::move(done));
+  timer = replica.env.runtime.executor->at(replica.env.now_ns() + kSecond / 1000,
+                                           [&replica, &timer, deadline_ns, done = std::move(done)]() mutable {
+                                             finish_log(replica, timer, deadline_ns, std::move(done));
+                                           });
 }
 
 }  // namespace
@@ -210,14 +210,14 @@ void Server::end_calls(uint64_t deadline_ns) {
                api::is_standby(call.method().id);
       },
       api::rpc_error(api::Error::kStopped));
-  drain_timer_ = replica_.runtime.executor->at(deadline_ns, [this] {
+  drain_timer_ = replica_.env.runtime.executor->at(deadline_ns, [this] {
     while (!context_.calls().empty())
       context_.calls().finish_if([](const Call&) { return true; }, api::rpc_error(api::Error::kStopped));
   });
   context_.calls().when_empty([this] {
     if (!drained_) return;
-    replica_.runtime.executor->cancel(drain_timer_);
-    finish_log(replica_, drain_timer_, replica_.now_ns() + kSecond, std::exchange(drained_, nullptr));
+    replica_.env.runtime.executor->cancel(drain_timer_);
+    finish_log(replica_, drain_timer_, replica_.env.now_ns() + kSecond, std::exchange(drained_, nullptr));
   });
 }
 
@@ -234,7 +234,7 @@ Status Server::close() {
   if (replica_.leader_client) replica_.leader_client->stop();
   if (replica_.cluster) replica_.cluster->stop(api::rpc_error(api::Error::kStopped));
   if (leases_) leases_->stop();
-  for (TimerId timer : {housekeeping_timer_, drain_timer_}) replica_.runtime.executor->cancel(timer);
+  for (TimerId timer : {housekeeping_timer_, drain_timer_}) replica_.env.runtime.executor->cancel(timer);
   context_.calls().stop();
   gate_.close();
   compactor_.reset();
@@ -243,7 +243,7 @@ Status Server::close() {
   repair_.close();
   replica_.snapshots.reset();
   replica_.wal.reset();
-  replica_.data_dir.close();
+  replica_.env.data_dir.close();
   return status;
 }
 

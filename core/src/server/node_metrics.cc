@@ -52,14 +52,15 @@ void write_identity(const Replica& replica, MetricsWriter* out) {
     out->gauge("etcd_cluster_version", "The cluster's version.", 1,
                {{"cluster_version", version.substr(0, version.rfind('.'))}});
   if (membership.self != 0) out->gauge("etcd_server_id", "This member's id.", 1, {{"server_id", self}});
-  out->gauge("quorate_member_info", "This member's name.", 1, {{"name", replica.options.name}});
+  out->gauge("quorate_member_info", "This member's name.", 1, {{"name", replica.env.options.name}});
   out->gauge("etcd_server_has_leader", "1 if a leader is known.", !replica.joining && replica.raft->leader());
   out->gauge("etcd_server_is_leader", "1 if this member leads.",
              !replica.joining && replica.raft->is_leader());
-  out->gauge("quorate_leader_priority", "This member's --leader-priority.", replica.options.leader_priority);
+  out->gauge("quorate_leader_priority", "This member's --leader-priority.",
+             replica.env.options.leader_priority);
   if (!replica.joining) {
     for (const auto& [id, obstacle, wait_ns] :
-         replica.member_health->preference().preferred(replica.now_ns()))
+         replica.member_health->preference().preferred(replica.env.now_ns()))
       out->gauge("quorate_preferred_leader_wait_seconds",
                  "The least time until this leader hands over to a voter of higher priority.",
                  (wait_ns + 999'999'999) / 1'000'000'000,
@@ -82,7 +83,7 @@ void write_identity(const Replica& replica, MetricsWriter* out) {
 }
 
 void write_raft(const Replica& replica, MetricsWriter* out) {
-  const NodeMetrics& m = *replica.metrics;
+  const NodeMetrics& m = *replica.env.metrics;
   out->counter("etcd_server_leader_changes_seen_total", "Leader changes.", m.leader_changes);
   out->counter("etcd_server_heartbeat_send_failures_total", "Heartbeats sent an interval or more late.",
                m.late_heartbeats);
@@ -125,13 +126,13 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
 void write_store(const Replica& replica, ServiceContext& context, MetricsWriter* out) {
   const StorageQuota& quota = context.storage_quota();
   const mvcc::Store& store = *replica.store;
-  replica.metrics->store.write(out);
+  replica.env.metrics->store.write(out);
   out->counter("etcd_mvcc_txn_total", "Transactions applied from the log.",
-               applies(*replica.metrics, EntryKind::kTxn).succeeded.count());
+               applies(*replica.env.metrics, EntryKind::kTxn).succeeded.count());
   out->gauge("etcd_debugging_mvcc_current_revision", "The current revision.", store.revision());
   out->gauge("etcd_debugging_mvcc_compact_revision", "The compacted revision.", store.compacted());
   out->gauge("quorate_auto_compaction", "1 if --auto-compaction-retention is set.",
-             replica.options.compaction_retention != 0);
+             replica.env.options.compaction_retention != 0);
   out->gauge("etcd_debugging_mvcc_keys_total", "Live keys.", store.keys());
   const uint64_t in_use = store.logical_size() + 4096;  // both sizes as Maintenance.Status has them
   out->gauge("etcd_mvcc_db_total_size_in_bytes", "Disk space of the storage engine.",
@@ -146,18 +147,18 @@ void write_store(const Replica& replica, ServiceContext& context, MetricsWriter*
     out->gauge("quorate_disk_delay_seconds", "The longest wait for the disk in the last few seconds.",
                static_cast<double>(disk->delay_ns) / 1e9, {{"disk", disk->label}});
   out->gauge("quorate_cache_size_bytes", "Memory of the record cache.", store.cache_bytes());
-  out->gauge("quorate_cache_limit_bytes", "The budget of the record cache.", replica.options.cache_bytes);
+  out->gauge("quorate_cache_limit_bytes", "The budget of the record cache.", replica.env.options.cache_bytes);
   out->gauge("quorate_engine_healthy", "1 if the storage engine accepts writes.",
              store.engine_state() == mvcc::EngineState::kHealthy);
   out->gauge("quorate_engine_unsynced_bytes", "Batches kept in memory until the engine has synced them.",
              store.retained_bytes());
   for (const auto& [name, value] : store.engine_statistics())
     out->gauge("quorate_engine_statistic", "The storage engine's own figures, as of the previous scrape.",
-               value, {{"engine", replica.options.engine_name}, {"name", name}});
+               value, {{"engine", replica.env.options.engine_name}, {"name", name}});
 }
 
 void write_leases_and_watches(const Replica& replica, MetricsWriter* out) {
-  const NodeMetrics& m = *replica.metrics;
+  const NodeMetrics& m = *replica.env.metrics;
   out->counter("etcd_debugging_lease_granted_total", "Leases granted.", m.lease_ttl.count());
   out->counter("etcd_debugging_lease_revoked_total", "Leases revoked, expired ones included.",
                applies(m, EntryKind::kLeaseRevoke).succeeded.count());
@@ -185,7 +186,7 @@ void write_peers(const Replica& replica, MetricsWriter* out) {
   peer::Peers* peers = replica.cluster->peers();
   if (peers == nullptr) return;
   for (const MemberId other :
-       peers->conflicts().lasting(replica.options.election_ms * 1'000'000ull, replica.now_ns()))
+       peers->conflicts().lasting(replica.env.options.election_ms * 1'000'000ull, replica.env.now_ns()))
     out->gauge("quorate_membership_conflict", "1 for each member that disagrees about who is a member.", 1,
                {{"member", api::to_hex(other.value)}});
   for (const auto& [member, address] : peers->twins().copies())
@@ -268,7 +269,7 @@ void write_transfers(const std::string& direction, std::string_view label,
 }
 
 void write_integrity(const Replica& replica, const SelfCheck& check, MetricsWriter* out) {
-  const NodeMetrics& m = *replica.metrics;
+  const NodeMetrics& m = *replica.env.metrics;
   const Snapshots& snapshots = *replica.snapshots;
   write_transfers(
       "send", "To", snapshots.sent(), [&](MemberId id) { return snapshots.is_sending(id); }, out);
@@ -318,7 +319,7 @@ void write_waits(const Limits& limits, uint64_t now_ns, MetricsWriter* out) {
 
 }  // namespace
 
-void NodeMonitor::enable_extensive_metrics() { replica_.metrics->rpc.extensive = true; }
+void NodeMonitor::enable_extensive_metrics() { replica_.env.metrics->rpc.extensive = true; }
 
 void NodeMonitor::share_metrics(std::function<void(MetricsWriter*)> host_metrics) {
   context_.set_metrics_source([this, host_metrics = std::move(host_metrics)](MetricsWriter* out) {
@@ -329,7 +330,7 @@ void NodeMonitor::share_metrics(std::function<void(MetricsWriter*)> host_metrics
 
 void NodeMonitor::write_metrics(MetricsWriter* out) {
   write_identity(replica_, out);
-  replica_.metrics->rpc.write(out);
+  replica_.env.metrics->rpc.write(out);
   if (replica_.joining) return;
   write_raft(replica_, out);
   write_store(replica_, context_, out);
@@ -337,7 +338,7 @@ void NodeMonitor::write_metrics(MetricsWriter* out) {
   write_v2(replica_.v2, out);
   write_peers(replica_, out);
   write_integrity(replica_, repair_.self_check(), out);
-  write_waits(context_.limits(), replica_.now_ns(), out);
+  write_waits(context_.limits(), replica_.env.now_ns(), out);
   context_.load().write_metrics(out);
   context_.quotas().write_metrics(out);
   out->gauge("quorate_authorizer_inactive",

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 #include "server/rpc/service_context.h"
 #include "server/standby/standby.h"
 
@@ -48,9 +48,9 @@ void NodeMonitor::probe(Probe probe, ProbeDone done) {
 void NodeMonitor::await_read_index(ProbeDone done) {
   waiting_.push_back(std::move(done));
   if (timer_ == 0) {
-    timer_ = replica_.runtime.executor->at(replica_.now_ns() + replica_.request_timeout_ns(), [this] {
-      finish_probes(api::rpc_error(api::Error::kTimeout).text);
-    });
+    timer_ = replica_.env.runtime.executor->at(
+        replica_.env.now_ns() + replica_.env.request_timeout_ns(),
+        [this] { finish_probes(api::rpc_error(api::Error::kTimeout).text); });
   }
   if (std::exchange(reading_, true)) return;
   context_.router().wait_for_probe([this](const std::optional<api::RpcError>& error) {
@@ -60,12 +60,12 @@ void NodeMonitor::await_read_index(ProbeDone done) {
 }
 
 void NodeMonitor::finish_probes(const std::string& error) {
-  replica_.runtime.executor->cancel(std::exchange(timer_, 0));
+  replica_.env.runtime.executor->cancel(std::exchange(timer_, 0));
   for (ProbeDone& done : std::exchange(waiting_, {})) done(error);
 }
 
 void NodeMonitor::close() {
-  replica_.runtime.executor->cancel(std::exchange(timer_, 0));
+  replica_.env.runtime.executor->cancel(std::exchange(timer_, 0));
   waiting_.clear();
 }
 

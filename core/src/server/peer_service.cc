@@ -32,7 +32,9 @@ Cluster::Hooks PeerService::cluster_hooks() {
     }
     return true;
   };
-  hooks.versions = [this] { return peer::Versions{replica_.required_protocol(), replica_.newest_protocol}; };
+  hooks.versions = [this] {
+    return peer::Versions{replica_.required_protocol(), replica_.env.newest_protocol};
+  };
   hooks.on_contradicted = [this] { repair_.on_contradicted(); };
   hooks.on_leaderless = [this] {
     context_.calls().finish_if(

@@ -24,12 +24,12 @@ void ReadyGate::first_read(uint64_t attempt) {
   replica_.reads->wait([this, attempt](const std::optional<api::RpcError>& error) {
     if (replica_.halted() || attempt != attempts_) return;
     if (error) return first_read(attempt);
-    replica_.tokens.confirm(replica_.now_ns());
+    replica_.tokens.confirm(replica_.env.now_ns());
     if (replica_.cluster->alone()) return on_caught_up();
     // The log may be of another history with the same terms and indexes. Equal state hashes rule that out.
     replica_.apply_queue->when_applied(replica_.store->applied(), [this, attempt] {
       repair_.self_check().compare_now(replica_.store->applied(), replica_.store->state_hash(),
-                                       replica_.now_ns(), [this, attempt] {
+                                       replica_.env.now_ns(), [this, attempt] {
                                          if (!replica_.halted() && attempt == attempts_) on_caught_up();
                                        });
     });
@@ -41,7 +41,7 @@ void ReadyGate::on_caught_up() {
   replica_.auth_replay_pending = false;
   context_.local_reads().allow(true);
   if (!root_setup_.is_pending()) admit_clients();
-  replica_.runtime.executor->cancel(std::exchange(early_timer_, 0));
+  replica_.env.runtime.executor->cancel(std::exchange(early_timer_, 0));
   context_.local_reads().release({});
   if (publishing_ == 0) publish_self();
   if (publishing_ == 0 && !replica_.cluster->alone()) mark_start();
@@ -57,9 +57,9 @@ void ReadyGate::on_root_set_up() {
 // A member without a leader serves what it has after a while, unless that may be older than what it served
 // before. A member that has lost its log has nothing to serve.
 void ReadyGate::arm_early_timer() {
-  Executor& executor = *replica_.runtime.executor;
+  Executor& executor = *replica_.env.runtime.executor;
   executor.cancel(early_timer_);
-  early_timer_ = executor.at(replica_.now_ns() + kLeaderWaitNs, [this] {
+  early_timer_ = executor.at(replica_.env.now_ns() + kLeaderWaitNs, [this] {
     early_timer_ = 0;
     // These watches came before it was known how far behind the member is.
     if (replica_.member_health->must_refuse_streams()) {
@@ -122,8 +122,8 @@ void ReadyGate::publish_self() {
   const MemberInfo* known = replica_.membership.find(replica_.membership.self);
   if (known == nullptr) return;  // removed, or not applied here yet
   MemberInfo info = *known;
-  info.name = replica_.options.name;
-  info.client_urls = replica_.options.client_urls;
+  info.name = replica_.env.options.name;
+  info.client_urls = replica_.env.options.client_urls;
   info.node_id = replica_.metadata.node_id;
   if (info == *known) return;
   ++publishing_;
@@ -133,7 +133,7 @@ void ReadyGate::publish_self() {
       return maybe_ready();
     }
     // There is no leader, or it is busy.
-    publish_timer_ = replica_.runtime.executor->at(replica_.now_ns() + kPublishRetryNs, [this] {
+    publish_timer_ = replica_.env.runtime.executor->at(replica_.env.now_ns() + kPublishRetryNs, [this] {
       publish_timer_ = 0;
       --publishing_;
       if (!replica_.halted()) publish_self();
@@ -191,7 +191,7 @@ void ReadyGate::on_synced(Index index) {
 }
 
 void ReadyGate::close() {
-  for (const TimerId timer : {publish_timer_, early_timer_}) replica_.runtime.executor->cancel(timer);
+  for (const TimerId timer : {publish_timer_, early_timer_}) replica_.env.runtime.executor->cancel(timer);
   root_setup_.close();
   context_.local_reads().drop_waiters();
 }

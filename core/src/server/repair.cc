@@ -25,13 +25,13 @@ constexpr uint64_t kHelpPatience = 15 * kSecond;  // a member that does not ask 
 void StateRepair::assemble(Index replay_until, const std::string& damaged_store) {
   replay_until_ = replay_until;
   if (!damaged_store.empty()) replaced_.push_back({nullptr, damaged_store});
-  SnapshotsOptions snapshots{.engine = replica_.environment.engine,
-                             .engine_name = replica_.options.engine_name,
-                             .engine_options = replica_.options.engine_options,
-                             .store = replica_.store_options(),
-                             .bytes_per_second = replica_.options.snapshot_bytes_per_second};
-  replica_.snapshots = std::make_unique<Snapshots>(replica_.runtime, replica_.data_dir, std::move(snapshots),
-                                                   snapshot_hooks());
+  SnapshotsOptions snapshots{.engine = replica_.env.host.engine,
+                             .engine_name = replica_.env.options.engine_name,
+                             .engine_options = replica_.env.options.engine_options,
+                             .store = replica_.env.store_options(),
+                             .bytes_per_second = replica_.env.options.snapshot_bytes_per_second};
+  replica_.snapshots = std::make_unique<Snapshots>(replica_.env.runtime, replica_.env.data_dir,
+                                                   std::move(snapshots), snapshot_hooks());
   const auto config = [this]() -> const raft::Config& { return replica_.raft->config(); };
   const auto call = [this](MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns,
                            peer::Reply reply) {
@@ -39,27 +39,27 @@ void StateRepair::assemble(Index replay_until, const std::string& damaged_store)
   };
   const MemberId self(replica_.membership.self);
   self_check_ = std::make_unique<SelfCheck>(
-      replica_.runtime, self,
+      replica_.env.runtime, self,
       SelfCheck::Hooks{config, call, [this](Verdict verdict, Index index) { on_verdict(verdict, index); },
                        [this](MemberId member, int64_t offset_ms) {
                          replica_.cluster->peers()->on_clock_offset(member, offset_ms);
                        }});
   contents_check_ = std::make_unique<ContentsCheck>(
-      replica_.runtime, self,
+      replica_.env.runtime, self,
       ContentsCheck::Hooks{config, call, [this](Verdict verdict, const mvcc::Proof& own) {
                              on_other_contents(verdict, own);
                            }});
 }
 
 void StateRepair::close() {
-  replica_.runtime.executor->cancel(timer_);
+  replica_.env.runtime.executor->cancel(timer_);
   for (Replaced& old : replaced_) {
     if (old.store) (void)old.store->close();  // its data is obsolete, and so are its errors
   }
 }
 
 void StateRepair::on_proof(const mvcc::Proof& proof) {
-  ++replica_.metrics->scrubbed_ranges;
+  ++replica_.env.metrics->scrubbed_ranges;
   if (contents_check_ && !replica_.cluster->alone() && !replica_.stopping) contents_check_->compare(proof);
 }
 
@@ -92,7 +92,7 @@ bool StateRepair::on_request(peer::Request& request, peer::Answer& answer) {
     return true;
   }
   // A member does not repeat its request while it fetches chunks, however long that takes.
-  if (auto at = helping_.find(request.from); at != helping_.end()) at->second = replica_.now_ns();
+  if (auto at = helping_.find(request.from); at != helping_.end()) at->second = replica_.env.now_ns();
   return replica_.snapshots->on_request(request, answer);
 }
 
@@ -109,7 +109,7 @@ Snapshots::Hooks StateRepair::snapshot_hooks() {
     const raft::Leader* leader = replica_.raft->as_leader();
     if (leader == nullptr) return false;
     if (auto at = helping_.find(member);
-        at != helping_.end() && replica_.now_ns() - at->second < kHelpPatience)
+        at != helping_.end() && replica_.env.now_ns() - at->second < kHelpPatience)
       return true;
     auto at = leader->members.find(member);
     return at != leader->members.end() && at->second.state == raft::ProgressState::kSnapshot;
@@ -169,7 +169,7 @@ void StateRepair::install(Received received) {
   self_check_->reset();
   replica_.known_damage.clear();
   replica_.pipeline->install({received.meta, replica_.store_directory, received.members});
-  ++replica_.metrics->installed_snapshots;
+  ++replica_.env.metrics->installed_snapshots;
   hooks_.on_installed();
   set_health(StateHealth::kGood, received.meta.index);
 }
@@ -183,10 +183,10 @@ void StateRepair::on_base() {
 
 // What was damaged and put aside is of no use any more.
 void StateRepair::drop_damaged() {
-  replica_.runtime.executor->offload(
+  replica_.env.runtime.executor->offload(
       Lane::kBulk,
-      [files = replica_.runtime.files, member = replica_.data_dir.member_directory(),
-       wal = replica_.data_dir.wal_directory()] { drop_aside(*files, member, wal); },
+      [files = replica_.env.runtime.files, member = replica_.env.data_dir.member_directory(),
+       wal = replica_.env.data_dir.wal_directory()] { drop_aside(*files, member, wal); },
       [] {});
 }
 
@@ -208,8 +208,8 @@ void StateRepair::on_verdict(Verdict verdict, Index index) {
 
 void StateRepair::rebuild(std::string_view why, Index index) {
   if (replica_.health == StateHealth::kRebuilding || replica_.halted()) return;
-  log_error(replica_.runtime.log, why);
-  ++replica_.metrics->repairs;
+  log_error(replica_.env.runtime.log, why);
+  ++replica_.env.metrics->repairs;
   set_health(StateHealth::kRebuilding, index);
   replica_.raft->rebuild();
   ask_for_snapshot();
@@ -222,7 +222,7 @@ void StateRepair::on_contradicted() {
       "Was the disk of another member rolled back, or were the others restored from a backup?";
   const bool told = std::exchange(contradicted_in_, replica_.raft->term()) == replica_.raft->term();
   if (replica_.health != StateHealth::kRebuilding) return rebuild(kText, replica_.store->applied());
-  if (!told) log_error(replica_.runtime.log, kText);
+  if (!told) log_error(replica_.env.runtime.log, kText);
 }
 
 // A connected voter that has had the data: a joining member publishes its name only after its snapshot.
@@ -243,7 +243,7 @@ void StateRepair::tick() {
 
 // Until there is a source, only the reads of a damaged or missing record fail.
 void StateRepair::on_damage(const std::string& why) {
-  ++replica_.metrics->damage_reports;
+  ++replica_.env.metrics->damage_reports;
   if (replica_.health == StateHealth::kRebuilding || has_source())
     return rebuild(why, replica_.store->applied());
   if (std::exchange(replica_.known_damage, why) == why) return;
@@ -253,7 +253,7 @@ void StateRepair::on_damage(const std::string& why) {
       "voter has the data, copy the readable keys before you stop this member, keep its data directory and "
       "log, and restore a backup into a new directory. `quoratectl snapshot save --salvage` can make one "
       "from what is intact";
-  log_error(replica_.runtime.log, text);
+  log_error(replica_.env.runtime.log, text);
 }
 
 void StateRepair::on_other_contents(Verdict verdict, const mvcc::Proof& own) {
@@ -261,7 +261,7 @@ void StateRepair::on_other_contents(Verdict verdict, const mvcc::Proof& own) {
                            std::to_string(own.to - 1) + " than this one's engine";
   if (verdict == Verdict::kDiverged) return on_damage("a majority of the members holds " + what);
   const std::string text = "another member's engine holds " + what + ", and no majority is known to agree";
-  log_error(replica_.runtime.log, text);
+  log_error(replica_.env.runtime.log, text);
 }
 
 void StateRepair::set_health(StateHealth health, Index index) {
@@ -270,7 +270,7 @@ void StateRepair::set_health(StateHealth health, Index index) {
                      : health == StateHealth::kUnsettled
                          ? "the members hold different states and no majority agrees; rejecting clients"
                          : "local state is invalid; rejecting clients until a snapshot is installed";
-  log_at(replica_.runtime.log, health == StateHealth::kGood ? LogLevel::kWarn : LogLevel::kError, text,
+  log_at(replica_.env.runtime.log, health == StateHealth::kGood ? LogLevel::kWarn : LogLevel::kError, text,
          {{"index", index}});
   calls_.for_each_stream([](StreamCall& call) { call.on_health(); });
   if (health == StateHealth::kGood) return;
@@ -283,15 +283,16 @@ void StateRepair::ask_for_snapshot() {
   const bool lost_log = replica_.metadata.config == kRelearns &&
                         (replica_.raft->config().voters.empty() || replica_.vote_guard->has_lost_log());
   if (replica_.halted() || (!replica_.raft->rebuilding() && !lost_log)) return;
-  replica_.runtime.executor->cancel(timer_);
+  replica_.env.runtime.executor->cancel(timer_);
   const bool listens = replica_.vote_guard->awaits_peers();
-  timer_ = replica_.runtime.executor->at(replica_.now_ns() + (listens ? kAskSoon : kAskAgain), [this] {
-    timer_ = 0;
-    ask_for_snapshot();
-  });
+  timer_ =
+      replica_.env.runtime.executor->at(replica_.env.now_ns() + (listens ? kAskSoon : kAskAgain), [this] {
+        timer_ = 0;
+        ask_for_snapshot();
+      });
   // Again and again: the others may not have been able to take over.
   if (const MemberId target = replica_.member_health->successor())
-    replica_.cluster->transfer(target, replica_.now_ns() + kSecond, [](bool) {});
+    replica_.cluster->transfer(target, replica_.env.now_ns() + kSecond, [](bool) {});
   // Who has lost its log asks also while it gets a snapshot: until it knows how much it has to get back, it
   // does not vote, and the next one may be lost meanwhile.
   if (listens || (replica_.snapshots->fetching() && !lost_log)) return;
@@ -299,7 +300,7 @@ void StateRepair::ask_for_snapshot() {
       lost_log ? std::string(kRelearns) + " " + std::to_string(replica_.raft->durable_index().value)
                : std::to_string(replica_.raft->log().base().index.value);
   replica_.leader_client->ask({Question::kSnapshot, replica_.membership.self, log},
-                              replica_.now_ns() + kAskAgain, true, [this](const LeaderAnswer& answer) {
+                              replica_.env.now_ns() + kAskAgain, true, [this](const LeaderAnswer& answer) {
                                 if (answer.kind != LeaderAnswer::Kind::kDone) return;
                                 const Term term(static_cast<uint64_t>(answer.number));
                                 replica_.vote_guard->on_leader_log_end({term, answer.index});
@@ -315,7 +316,7 @@ void StateRepair::ask_to_be_passed(raft::RaftLog::Position leaders) {
   if (leaders.index > commit ||
       (leaders.index == commit && replica_.raft->log().term_at(commit) == leaders.term))
     return;
-  replica_.leader_client->ask({Question::kPass, commit.value, {}}, replica_.now_ns() + kAskAgain, false,
+  replica_.leader_client->ask({Question::kPass, commit.value, {}}, replica_.env.now_ns() + kAskAgain, false,
                               [](const LeaderAnswer&) {});
 }
 
@@ -331,7 +332,7 @@ void StateRepair::on_snapshot_request(MemberId member, std::string_view log) {
     replica_.raft->log_lost(member, known);
     return replica_.scheduler->schedule();
   }
-  helping_[member] = replica_.now_ns();
+  helping_[member] = replica_.env.now_ns();
   replica_.snapshots->need(member, known);
 }
 

@@ -13,7 +13,7 @@
 
 #include "server/integrity/contents_check.h"
 #include "server/integrity/self_check.h"
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 #include "server/rpc/call_registry.h"
 
 namespace quorate::server {

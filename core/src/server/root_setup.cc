@@ -20,25 +20,25 @@ std::string encode_change(auth::Change change, const Request& request) {
 }  // namespace
 
 plugin::Status save_root_setup(const Replica& replica, bool is_founder) {
-  FileSystem& files = *replica.runtime.files;
-  const std::string path = replica.data_dir.path(kRootSetupFile);
-  const std::string& hash = replica.options.root_password_hash;
-  if (is_founder && !hash.empty() && replica.options.standby.urls.empty()) {
+  FileSystem& files = *replica.env.runtime.files;
+  const std::string path = replica.env.data_dir.path(kRootSetupFile);
+  const std::string& hash = replica.env.options.root_password_hash;
+  if (is_founder && !hash.empty() && replica.env.options.standby.urls.empty()) {
     return replace_file(files, path, [&](const std::string&, File& file) {
       return file.write_at(0, {hash.data(), hash.size()});
     });
   }
   if (plugin::FileStat stat; files.stat(path.c_str(), &stat).code() == plugin::Code::kNotFound) return {};
   if (plugin::Status s = files.remove(path.c_str()); !s.ok()) return s;
-  return files.sync_dir(replica.data_dir.member_directory().c_str());
+  return files.sync_dir(replica.env.data_dir.member_directory().c_str());
 }
 
 plugin::Status load_root_setup(Replica& replica) {
-  const std::string path = replica.data_dir.path(kRootSetupFile);
+  const std::string path = replica.env.data_dir.path(kRootSetupFile);
   std::string hash;
-  const plugin::Status status = read_file(*replica.runtime.files, path, auth::kMaxNameBytes, &hash);
+  const plugin::Status status = read_file(*replica.env.runtime.files, path, auth::kMaxNameBytes, &hash);
   if (!status.ok()) return status.code() == plugin::Code::kNotFound ? plugin::Status() : status;
-  if (!replica.options.root_password_hash.empty()) hash = replica.options.root_password_hash;
+  if (!replica.env.options.root_password_hash.empty()) hash = replica.env.options.root_password_hash;
   if (hash.empty())
     return {plugin::Code::kCorruption, path + " is empty; set ETCD_ROOT_PASSWORD again for this start"};
   replica.pending_root_hash = std::move(hash);
@@ -46,15 +46,15 @@ plugin::Status load_root_setup(Replica& replica) {
 }
 
 bool is_root_password_unused(const Replica& replica) {
-  return !replica.options.root_password_hash.empty() && replica.pending_root_hash.empty() &&
+  return !replica.env.options.root_password_hash.empty() && replica.pending_root_hash.empty() &&
          !replica.auth.enabled() && !replica.auth_replay_pending;
 }
 
 void RootSetup::start() {
   if (std::exchange(has_started_, true)) return;
   if (is_pending()) return step();
-  if (!replica_.options.root_password_hash.empty() && replica_.auth.enabled())
-    log_info(replica_.runtime.log,
+  if (!replica_.env.options.root_password_hash.empty() && replica_.auth.enabled())
+    log_info(replica_.env.runtime.log,
              "authentication is enabled; ETCD_ROOT_PASSWORD does not change the password of an existing "
              "cluster");
   warn_if_open();
@@ -74,14 +74,14 @@ void RootSetup::step() {
   }
   if (!error) return;
   if (std::exchange(last_error_, error->text) != error->text)
-    log_warn(replica_.runtime.log, "cannot enable authentication yet", {{"error", error->text}});
+    log_warn(replica_.env.runtime.log, "cannot enable authentication yet", {{"error", error->text}});
   step_later();
 }
 
 void RootSetup::step_later() {
   constexpr uint64_t kPauseNs = 10'000'000;
   if (replica_.halted()) return;
-  timer_ = replica_.runtime.executor->at(replica_.now_ns() + kPauseNs, [this] {
+  timer_ = replica_.env.runtime.executor->at(replica_.env.now_ns() + kPauseNs, [this] {
     timer_ = 0;
     step();
   });
@@ -117,21 +117,21 @@ std::optional<std::string> RootSetup::next_change() const {
 void RootSetup::finish() {
   replica_.pending_root_hash.clear();
   // If the file survives, the next start finds nothing left to do.
-  replica_.runtime.executor->offload(
+  replica_.env.runtime.executor->offload(
       Lane::kBulk,
-      [files = replica_.runtime.files, path = replica_.data_dir.path(kRootSetupFile)] {
+      [files = replica_.env.runtime.files, path = replica_.env.data_dir.path(kRootSetupFile)] {
         (void)files->remove(path.c_str());
       },
       [] {});
   if (replica_.auth.enabled())
-    log_info(replica_.runtime.log, "the new cluster has the user root, and authentication is enabled");
+    log_info(replica_.env.runtime.log, "the new cluster has the user root, and authentication is enabled");
   warn_if_open();
   hooks_.on_done();
 }
 
 void RootSetup::warn_if_open() const {
   if (!is_root_password_unused(replica_)) return;
-  log_warn(replica_.runtime.log,
+  log_warn(replica_.env.runtime.log,
            "authentication is off although ETCD_ROOT_PASSWORD is set, because that applies only to a new, "
            "empty cluster",
            {{"action", replica_.standby.is_standby()
@@ -140,6 +140,6 @@ void RootSetup::warn_if_open() const {
                              "variable"}});
 }
 
-void RootSetup::close() { replica_.runtime.executor->cancel(std::exchange(timer_, 0)); }
+void RootSetup::close() { replica_.env.runtime.executor->cancel(std::exchange(timer_, 0)); }
 
 }  // namespace quorate::server

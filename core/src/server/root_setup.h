@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 
 namespace quorate::server {
 

@@ -19,8 +19,8 @@ Pipeline::Events Server::pipeline_events() {
   Pipeline::Events events;
   events.on_role = [this](const raft::SoftState& role) {
     if (std::exchange(leader_, role.leader) != role.leader && role.leader) {
-      ++replica_.metrics->leader_changes;
-      replica_.metrics->leader_since_unix_ns = replica_.runtime.executor->clock().unix_ns();
+      ++replica_.env.metrics->leader_changes;
+      replica_.env.metrics->leader_since_unix_ns = replica_.env.runtime.executor->clock().unix_ns();
     }
     if (role.role != raft::RoleKind::kLeader) {
       leases_->on_not_leader();
@@ -70,15 +70,15 @@ ApplyQueue::Events Server::apply_events() {
 mvcc::Store::Events Server::store_events() {
   mvcc::Store::Events events;
   events.on_synced = [this](Index index) {
-    if (replica_.pipeline && !replica_.engine_is_volatile()) replica_.pipeline->on_synced(index);
+    if (replica_.pipeline && !replica_.env.engine_is_volatile()) replica_.pipeline->on_synced(index);
     repair_.on_synced(index);
     gate_.on_synced(index);
     wake_writers();
   };
   // Not inside the read: who reads is still to be answered.
   events.on_damage = [this](const std::string& what) {
-    replica_.runtime.executor->post([this, what] {
-      if (!replica_.halted()) repair_.on_damage(what + " (storage-" + replica_.options.engine_name + ")");
+    replica_.env.runtime.executor->post([this, what] {
+      if (!replica_.halted()) repair_.on_damage(what + " (storage-" + replica_.env.options.engine_name + ")");
     });
   };
   events.on_parts_may_go_on = [this] { replica_.scheduler->schedule(); };
@@ -88,7 +88,8 @@ mvcc::Store::Events Server::store_events() {
                        : state == mvcc::EngineState::kNoSpace ? "the storage engine has no space"
                        : state == mvcc::EngineState::kFailed  ? "the storage engine failed"
                                                               : "the storage engine is being reopened";
-    log_at(replica_.runtime.log, state == mvcc::EngineState::kHealthy ? LogLevel::kInfo : LogLevel::kError,
+    log_at(replica_.env.runtime.log,
+           state == mvcc::EngineState::kHealthy ? LogLevel::kInfo : LogLevel::kError,
            why.empty() ? what : std::string(what) + ": " + why);
     wake_writers();
     if (state == mvcc::EngineState::kFailed) fatal(std::string(what) + ": " + why);
@@ -113,7 +114,7 @@ void Server::on_auth_changed() {
   const uint64_t since = std::exchange(auth_generation_, auth.generation());
   // A plugin may deny for any reason, such as a role that the caller has gained.
   const bool has_plugin = context_.auth_backend() != nullptr && context_.auth_backend()->authorizes();
-  const bool may_resume = replica_.now_ns() < context_.limits().watches_suspended_until_ns;
+  const bool may_resume = replica_.env.now_ns() < context_.limits().watches_suspended_until_ns;
   const bool may_revoke = has_plugin || auth.may_have_revoked(since);
   if (!may_resume && !may_revoke) return;
   context_.calls().for_each_stream([&](StreamCall& call) {
@@ -127,14 +128,14 @@ void Server::on_auth_changed() {
 // The host sends the clients to other members at once, and drains the node.
 void Server::on_removed() {
   if (std::exchange(removed_, true) || replica_.stopping) return;
-  removed_ns_ = replica_.now_ns();
-  replica_.runtime.executor->post([this] {
+  removed_ns_ = replica_.env.now_ns();
+  replica_.env.runtime.executor->post([this] {
     if (!replica_.stopping && events_.on_removed) events_.on_removed();
   });
 }
 
 void Server::housekeeping() {
-  const uint64_t now = replica_.now_ns();
+  const uint64_t now = replica_.env.now_ns();
   replica_.member_health->sample_disks();
   replica_.proposals->postponed().wake();  // a disk may no longer count as blocked
   context_.router().tick();
@@ -161,17 +162,17 @@ void Server::housekeeping() {
     if (!replica_.stopping) replica_.stamp->keep_young(replica_.raft->durable_index());
     replica_.retention->pin(replica_.snapshots->pinned());
   }
-  housekeeping_timer_ = replica_.runtime.executor->at(now + kHousekeeping, [this] { housekeeping(); });
+  housekeeping_timer_ = replica_.env.runtime.executor->at(now + kHousekeeping, [this] { housekeeping(); });
 }
 
 // It expires, because a loop that hangs in a sync knows nothing of the other members.
 void Server::permit_exit() const {
-  std::atomic<uint64_t>* const until_ns = replica_.environment.may_exit_until_ns;
+  std::atomic<uint64_t>* const until_ns = replica_.env.host.may_exit_until_ns;
   if (until_ns == nullptr) return;
   if (replica_.stopping || replica_.cluster->alone())
     *until_ns = UINT64_MAX;
   else
-    *until_ns = replica_.member_health->others_can_serve() ? replica_.now_ns() + 2 * kHousekeeping : 0;
+    *until_ns = replica_.member_health->others_can_serve() ? replica_.env.now_ns() + 2 * kHousekeeping : 0;
 }
 
 void Server::end_stalled_calls() {
@@ -185,14 +186,14 @@ void Server::end_stalled_calls() {
     if (call.stage() == Call::Stage::kProxied || call.stage() == Call::Stage::kApplied) return;
     if (call.method().kind != api::MethodKind::kUnary) return call.finish(member_is_behind());
     // A younger one may be about to be proxied. The outcome of a write stays unknown.
-    if (replica_.now_ns() > call.started_ns() + health.stalled_ns())
+    if (replica_.env.now_ns() > call.started_ns() + health.stalled_ns())
       call.finish(api::rpc_error(api::Error::kTimeout));
   });
 }
 
 // See auth/tokens.h. Where there are no tokens, or no other members, no read barrier is spent on it.
 void Server::confirm_tokens() {
-  const uint64_t now = replica_.now_ns();
+  const uint64_t now = replica_.env.now_ns();
   if (!gate_.caught_up() || confirming_tokens_) return;
   if (!replica_.auth.enabled() || replica_.cluster->alone()) return replica_.tokens.confirm(now);
   if (!replica_.tokens.needs_confirmation(now) || replica_.halted()) return;
@@ -208,7 +209,7 @@ void Server::sweep_v2_keys() {
   if (sweeping_v2_keys_ || replica_.v2.nodes() == 0 || !replica_.apply_queue->is_established_leader() ||
       replica_.stopping)
     return;
-  const uint64_t now = replica_.runtime.executor->clock().unix_ns();
+  const uint64_t now = replica_.env.runtime.executor->clock().unix_ns();
   if (!replica_.v2.has_expired(now)) return;
   sweeping_v2_keys_ = true;
   const auto error = replica_.proposals->propose(
@@ -217,7 +218,7 @@ void Server::sweep_v2_keys() {
         sweeping_v2_keys_ = false;
         if (outcome.error || !replica_.v2.has_expired(now)) return;
         // One entry removes a limited number.
-        replica_.runtime.executor->post(context_.scope().guard([this] { sweep_v2_keys(); }));
+        replica_.env.runtime.executor->post(context_.scope().guard([this] { sweep_v2_keys(); }));
       },
       true);
   if (error) sweeping_v2_keys_ = false;

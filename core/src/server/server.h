@@ -94,10 +94,11 @@ class Server final : public Node {
   PeerService peer_service_;
   NodeMonitor monitor_{replica_, context_, repair_};
   Standby standby_{replica_, context_, [this] { leases_->take_over(); }};
-  DirectoryMonitor directory_monitor_{
-      replica_.runtime, [this](const std::string& error) { replica_.appender->set_directory_error(error); }};
+  DirectoryMonitor directory_monitor_{replica_.env.runtime, [this](const std::string& error) {
+                                        replica_.appender->set_directory_error(error);
+                                      }};
   std::unique_ptr<Compactor> compactor_;
-  const uint64_t started_ns_ = replica_.now_ns();
+  const uint64_t started_ns_ = replica_.env.now_ns();
   TimerId housekeeping_timer_ = 0;
   TimerId drain_timer_ = 0;
   Task drained_;

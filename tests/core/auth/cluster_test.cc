@@ -218,7 +218,7 @@ TEST_F(AuthTest, AMemberThatCrashedBeforeItSyncedTheEnablingServesNoAnonymousCli
 TEST_F(AuthTest, ChangesWaitUntilEveryMemberIsUpgraded) {
   const auto start_as_release = [&] {
     ASSERT_TRUE(rig.start(2).ok());
-    replica(2).newest_protocol = 1;
+    replica(2).env.newest_protocol = 1;
   };
   const auto add_role = [&] { return as("", Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "role"}); };
   ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok() && rig.run_until_ready());
@@ -245,7 +245,7 @@ TEST_F(AuthTest, ChangesDoNotWaitForAMemberThatHasNeverRun) {
   EXPECT_EQ(as("", Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "role"}), "");
   rig.time.run_for(kSecond);
   ASSERT_TRUE(rig.start(2).ok());
-  replica(2).newest_protocol = 1;
+  replica(2).env.newest_protocol = 1;
   EXPECT_FALSE(rig.run_until_ready()) << "an older release would skip the entry";
 }
 

@@ -149,7 +149,7 @@ class Table : public AuthTest, public testing::WithParamInterface<Door> {
     const server::Replica& r = replica(leader);
     return std::tuple(r.store->revision(), r.store->compacted(), r.lessor.size(), r.auth.generation(),
                       r.membership.members().size(), r.alarms.get(api::AlarmType::kNone).size(),
-                      r.metrics->renewed_leases);
+                      r.env.metrics->renewed_leases);
   }
 
   // What the member refuses for every caller.

@@ -62,7 +62,7 @@ class CatchUpTest : public RigTest {
   void expect_freed(uint64_t within_ns) {
     EXPECT_TRUE(runs_until([&] { return retained().empty(); }, within_ns)) << rig.logs();
   }
-  uint64_t snapshots() { return server(learner).metrics->installed_snapshots; }
+  uint64_t snapshots() { return server(learner).env.metrics->installed_snapshots; }
   std::vector<std::string> retained() {
     std::vector<std::string> names = rig.member(leader).files->names(kWal);
     std::erase_if(names, [](const std::string& name) { return !name.starts_with("retained-"); });

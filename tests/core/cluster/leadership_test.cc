@@ -28,7 +28,7 @@ class Leadership : public RigTest {
   std::string obstacle() {
     server::Replica& leader = server(rig.leader());
     return server::LeaderPreference::name_of(
-        leader.member_health->preference().preferred(leader.now_ns()).at(0).obstacle);
+        leader.member_health->preference().preferred(leader.env.now_ns()).at(0).obstacle);
   }
   // The error of a serializable read.
   std::string read_requiring_leader(size_t i) {
@@ -110,7 +110,7 @@ TEST_F(Leadership, AMemberWithoutALeaderSaysSo) {
   const auto refused = rig.client().open(rig.member(old).client_url, "/etcdserverpb.Watch/Watch");
   refused->requires_leader = true;
   ASSERT_TRUE(runs_until([&] { return refused->ended; }));
-  EXPECT_EQ(server(old).metrics->rpc.stream_versions.counts().at("unknown"), 2u);
+  EXPECT_EQ(server(old).env.metrics->rpc.stream_versions.counts().at("unknown"), 2u);
   EXPECT_FALSE(stream->ended);
 
   EXPECT_EQ(rig.call(old, "/etcdserverpb.Lease/LeaseKeepAlive", api::LeaseKeepAliveRequest{.ID = 7})->text,

@@ -76,9 +76,9 @@ class LeaseCheckpoints : public RigTest {
   }
   uint32_t newest_segment_version(size_t i) {
     FaultFiles& files = *rig.member(i).files;
-    const std::string directory = server(i).data_dir.wal_directory() + "/";
+    const std::string directory = server(i).env.data_dir.wal_directory() + "/";
     std::string bytes;
-    for (const std::string& name : files.names(server(i).data_dir.wal_directory()))
+    for (const std::string& name : files.names(server(i).env.data_dir.wal_directory()))
       if (name.ends_with(".wal")) bytes = files.get(directory + name);
     wal::SegmentHeader header;
     EXPECT_EQ(wal::decode_segment_header({bytes.data(), bytes.size()}, 0, &header), wal::HeaderCheck::kGood);
@@ -114,7 +114,7 @@ TEST_F(LeaseCheckpoints, ARenewalOutlastsItsLeaderEvenOneWithoutTheGate) {
   rig.time.run_for(20 * kSecond);
   for (size_t i = 0; i < rig.size(); ++i) rig.member(i).options.lease_checkpoint_interval_ns = 0;
   restart_all();
-  ASSERT_LT(lessor().remaining_seconds(kId, server(leader()).now_ns()), 20);
+  ASSERT_LT(lessor().remaining_seconds(kId, server(leader()).env.now_ns()), 20);
   ASSERT_EQ(renew((leader() + 1) % 3), 30);
   rig.kill(leader());
   EXPECT_GE(lifetime(kSecond, [] {}), 30);
@@ -139,7 +139,7 @@ TEST_F(LeaseCheckpoints, AStaleCheckpointShortensNeitherARenewedNorANewLease) {
   for (const bool grants_again : {false, true}) {
     grant(20);
     rig.time.run_for(15 * kSecond);
-    const lease::Checkpoint stale = lessor().next_checkpoint(kId, server(leader()).now_ns()).value();
+    const lease::Checkpoint stale = lessor().next_checkpoint(kId, server(leader()).env.now_ns()).value();
     ASSERT_NE(stale.since, 0u);
     if (grants_again) {
       (void)ask<api::LeaseRevokeResponse>(leader(), "/etcdserverpb.Lease/LeaseRevoke",
@@ -196,7 +196,7 @@ TEST_F(LeaseCheckpoints, ManyLeasesTakeSeveralEntries) {
 TEST_F(LeaseCheckpoints, WaitUntilEveryMemberIsUpgraded) {
   const auto start_as_older_release = [&] {
     ASSERT_TRUE(rig.start(2).ok());
-    server(2).newest_protocol = peer::kV2ApiVersion;
+    server(2).env.newest_protocol = peer::kV2ApiVersion;
   };
   ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok());
   leader();

@@ -66,7 +66,7 @@ class LockHolder : public RigTest, public testing::WithParamInterface<bool> {
   void restart_as_old_release(size_t i) {
     ASSERT_TRUE(rig.stop(i, kSecond));
     ASSERT_TRUE(rig.start(i).ok());
-    server(i).newest_protocol = peer::kLeaseCheckpointVersion;
+    server(i).env.newest_protocol = peer::kLeaseCheckpointVersion;
     rig.time.run_for(5 * kSecond);
   }
   // Lease 2 asks the follower for the free lock. Its write takes effect, but the call fails.

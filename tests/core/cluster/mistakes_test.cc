@@ -284,7 +284,7 @@ TEST_F(MistakesTest, ARepairWaitsUntilALearnerWithTheDataIsPromoted) {
   EXPECT_EQ(last_code, api::GrpcCode::kFailedPrecondition) << "a new voter could not catch up";
   (void)ask<api::MemberPromoteResponse>(0, "/etcdserverpb.Cluster/MemberPromote",
                                         api::MemberPromoteRequest{.ID = learner});
-  ASSERT_TRUE(runs_until([&] { return server(0).metrics->installed_snapshots == 1; })) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return server(0).env.metrics->installed_snapshots == 1; })) << rig.logs();
   EXPECT_EQ(get(0, "key"), "value") << last_text;
   EXPECT_EQ(server(0).known_damage, "");
 }
@@ -298,7 +298,7 @@ TEST_F(MistakesTest, ADamagedSurvivorServesUntilTheOthersReturn) {
   rig.time.run_for(10 * kSecond);
   EXPECT_EQ(get(0, "key", true), "value") << last_text;
   for (const size_t i : {1, 2}) ASSERT_TRUE(rig.start(i).ok());
-  EXPECT_TRUE(runs_until([&] { return server(0).metrics->installed_snapshots == 1; })) << rig.logs();
+  EXPECT_TRUE(runs_until([&] { return server(0).env.metrics->installed_snapshots == 1; })) << rig.logs();
 }
 
 TEST_F(MistakesTest, ALogIsNotQuarantinedForALearner) {

@@ -188,7 +188,7 @@ TEST_F(SlowSteps, ARenewalAtALeaderWithoutAQuorumFailsWithNoLeader) {
   const auto call = rig.client().call(rig.member(leader).client_url, "/etcdserverpb.Lease/LeaseKeepAlive",
                                       api::LeaseKeepAliveRequest{.ID = 1});
   // The loop is late, so a tick finds the read barrier expired before the request's own timer runs.
-  rig.time.run_for(server(leader).request_timeout_ns() - 50 * kMs);
+  rig.time.run_for(server(leader).env.request_timeout_ns() - 50 * kMs);
   rig.member(leader).machine->pause();
   rig.time.run_for(100 * kMs);
   rig.member(leader).machine->resume();

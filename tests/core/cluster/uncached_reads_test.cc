@@ -24,7 +24,7 @@ class UncachedReads : public RigTest {
     };
     write("k", kKeys);
   }
-  void TearDown() override { EXPECT_GT(server(0).metrics->store.cache_misses, 0u); }
+  void TearDown() override { EXPECT_GT(server(0).env.metrics->store.cache_misses, 0u); }
   // Returns the first revision.
   int64_t write(const std::string& prefix, size_t keys) {
     const int64_t first = server(0).store->revision() + 1;

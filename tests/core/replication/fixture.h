@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "server/bootstrap.h"
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 #include "support/manual_executor.h"
 #include "support/plugin_host.h"
 #include "tools/check/storage/fault_files.h"
@@ -161,8 +161,8 @@ class ComponentTest : public testing::Test {
   plugin::Ref<plugin::Engine> engine;
   std::unique_ptr<Replica> data = open();
   raft::RaftCore& raft = *data->raft;
-  const MemberId other = api::member_id({"http://b:1"}, data->options.cluster_token);
-  const MemberId third = api::member_id({"http://c:1"}, data->options.cluster_token);
+  const MemberId other = api::member_id({"http://b:1"}, data->env.options.cluster_token);
+  const MemberId third = api::member_id({"http://c:1"}, data->env.options.cluster_token);
 
   Results results;
   std::deque<PeerCall> calls;
@@ -174,7 +174,7 @@ class ComponentTest : public testing::Test {
                         ++steps;
                         scheduler.on_drained();
                       }};
-  ReadBarriers reads{{scheduler, raft, *data->metrics, kTimeoutNs}};
+  ReadBarriers reads{{scheduler, raft, *data->env.metrics, kTimeoutNs}};
   LogAppender appender{{scheduler, log.get(), raft, *data->wal, [] { return true; },
                         [this] { results.emplace_back("base"); },
                         [this](const std::string& why) { results.push_back(why); }}};
@@ -184,13 +184,13 @@ class ComponentTest : public testing::Test {
                          calls.push_back({lane, to, std::move(request), std::move(reply)});
                        },
                        [](const AskCall&, LeaderClient::Done done) { done({.number = 99}); }}};
-  MemberHealth health{{executor.clock(), data->options, raft, data->membership, *data->wal, appender,
+  MemberHealth health{{executor.clock(), data->env.options, raft, data->membership, *data->wal, appender,
                        data->store, data->snapshots, [](MemberId) { return true; }},
                       DiskHealth(log.get(), kSec, "wal", "engine")};
   Proposals proposals{{scheduler, raft, health, leader, 100'000, kTimeoutNs, 1000,
                        [this](const plugin::Buffer&) { return denial; }}};
   ApplyQueue queue{{scheduler, log.get(), raft, health, proposals, reads, data->applier, data->store,
-                    data->slow_log, *data->metrics},
+                    data->env.slow_log, *data->env.metrics},
                    {[](std::span<const mvcc::Event>) {}, [] {}, [](const raft::Entry&) {}, [] {},
                     [](const std::string& why) { ADD_FAILURE() << why; }}};
 };

@@ -28,7 +28,7 @@ class LeaseKeeperTest : public ComponentTest {
 
   LeaseKeeper keeper{
       {executor, data->lessor, health, proposals, reads, queue, data->auth, data->standby, data->stopping,
-       *data->metrics, [this](const AskCall&, ReadBarriers::Done done) { done(denial); }},
+       *data->env.metrics, [this](const AskCall&, ReadBarriers::Done done) { done(denial); }},
       {scheduler, log.get(), data->lessor, proposals, data->stopping, 0, 0, [] { return MaybeError(); }}};
 };
 

@@ -245,7 +245,7 @@ class Simulation : TwoClusters {
     if (!watch) watch = open_watch(primary, token(primary));
     EXPECT_EQ(check_history(history_, read_log(*watch, replica(primary).store->revision())), "");
     for (size_t i = 0; i < kMembers; ++i) EXPECT_EQ(rig.member(i).fatal, "");
-    for (size_t i = 0; i < kMembers; ++i) EXPECT_EQ(replica(i).metrics->repairs, 0u);
+    for (size_t i = 0; i < kMembers; ++i) EXPECT_EQ(replica(i).env.metrics->repairs, 0u);
   }
 
   const uint64_t seed_;

@@ -317,7 +317,7 @@ TEST_F(Standby, BumpedRevisionSurvivesARestartAndCompactsWatches) {
   rig.time.run_for(60 * kSecond);  // for the scrub
   const std::string before = contents(kStandby);
   for (size_t i = kStandby; i < kMembers; ++i) {
-    EXPECT_EQ(replica(i).metrics->damage_reports, 0u);
+    EXPECT_EQ(replica(i).env.metrics->damage_reports, 0u);
     rig.kill(i);
     rig.member(i).options.standby = {};
   }

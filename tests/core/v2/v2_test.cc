@@ -203,7 +203,7 @@ class V2Cluster : public AuthTest {
 TEST_F(V2Cluster, WritesWaitUntilEveryMemberIsUpgraded) {
   const auto start_as_older_release = [&] {
     ASSERT_TRUE(rig.start(2).ok());
-    replica(2).newest_protocol = peer::kAuthVersion;
+    replica(2).env.newest_protocol = peer::kAuthVersion;
   };
   ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok());
   start_as_older_release();
@@ -230,7 +230,7 @@ TEST_F(V2Cluster, AMemberWithOtherKeysIsRepaired) {
                                    [](std::string_view, std::string_view) {});
   ASSERT_EQ(set(leader, "/a"), "");
   rig.time.run_for(30 * kSecondNs);
-  EXPECT_EQ(replica(follower).metrics->repairs, 1u);
+  EXPECT_EQ(replica(follower).env.metrics->repairs, 1u);
   EXPECT_EQ(replica(follower).v2.nodes(), 1u);
   EXPECT_EQ(replica(follower).v2.index(), replica(leader).v2.index());
 }

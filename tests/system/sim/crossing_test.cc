@@ -98,7 +98,7 @@ class Crossing {
               [](test::RemoteCall&) {});
     for (Bystander& bystander : bystanders_) bystander.start();
     run_for(kSec);
-    if (reads_engine && s_.sick().running() && s_.replica(Scene::kSick).metrics->store.cache_misses == 0)
+    if (reads_engine && s_.sick().running() && s_.replica(Scene::kSick).env.metrics->store.cache_misses == 0)
       s_.fail("the bystander's lists have not missed the cache");
   }
 
@@ -209,7 +209,7 @@ class Crossing {
 
   // A start reads all that the engine holds, and would repair what is wrong with it.
   void check_data() {
-    const uint64_t repairs = s_.replica(Scene::kSick).metrics->repairs;
+    const uint64_t repairs = s_.replica(Scene::kSick).env.metrics->repairs;
     s_.interrupt(Scene::kSick, true);
     if (s_.problem.empty() && (repairs != 0 || !s_.replica(Scene::kSick).state_is_good()))
       s_.fail("the member's data is damaged");

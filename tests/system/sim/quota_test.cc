@@ -60,7 +60,7 @@ struct Scenario {
     } else if (choice < 97) {
       reload();
     } else if (down == SIZE_MAX) {
-      snapshots += replica(i).metrics->installed_snapshots;
+      snapshots += replica(i).env.metrics->installed_snapshots;
       rig.kill(down = i);
     }
     rig.time.run_for(dice.below(30 * kMs));

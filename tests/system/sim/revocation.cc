@@ -51,7 +51,7 @@ void Revocation::count_down(int steps) {
   server::Replica& replica = static_cast<server::Server&>(*member.node).replica();
   if (!replica.auth.enabled()) return;
   if (steps != 0) {
-    member.machine->at(replica.now_ns() + 100 * kMillisecond,
+    member.machine->at(replica.env.now_ns() + 100 * kMillisecond,
                        scope_.guard([this, steps] { count_down(steps - 1); }));
     return;
   }

@@ -108,7 +108,7 @@ class Scenario {
     EXPECT_GT(replica(leader_).raft->log().bytes(), kRecentBytes) << "the follower needs these entries";
     rig_.net.unblock_all();
     EXPECT_TRUE(wait([&] { return replica(leader_).raft->log().bytes() <= kRecentBytes; }));
-    EXPECT_EQ(replica(follower_).metrics->installed_snapshots, 0u);
+    EXPECT_EQ(replica(follower_).env.metrics->installed_snapshots, 0u);
   }
 
   void run_hundreds_of_writers() {

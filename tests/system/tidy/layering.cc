@@ -307,7 +307,8 @@ Findings check_folders(const Tree& tree) {
   static const Order kOrders[] = {
       {"core/src/server/",
        "server/",
-       {"services/", "standby/", "rpc/", "leases/", "integrity/", "replication/", "disk/", "state/"}},
+       {"services/", "standby/", "rpc/", "leases/", "integrity/", "member/", "replication/", "disk/",
+        "state/"}},
       {"host/",
        "host/",
        {"proxy/", "serve/", "offline/", "plugins/", "process/", "auth/", "config/", "loader/", "net/",

@@ -5,7 +5,7 @@
 
 #include "api/ranges.h"
 #include "auth/tokens.h"
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 #include "server/rpc/audit.h"
 #include "server/rpc/relay.h"
 #include "server/rpc/request_limits.h"
@@ -38,7 +38,7 @@ bool is_local_administration(const api::Method& method) {
 // A request with what it may touch.
 struct Expanded {
   Expanded(const Replica& replica, const Call& call, const plugin::Buffer& request)
-      : arena(max_decoded_bytes(replica.options, call.caller())),
+      : arena(max_decoded_bytes(replica.env.options, call.caller())),
         error(auth::expand(call.method().id, text_of(request), arena, &access)) {}
   wire::Arena arena;
   auth::Access access;
@@ -81,7 +81,7 @@ struct Authorizer::Pending {
 };
 
 bool Authorizer::applies_to(const Call& call) const {
-  const AuthBackend* backend = replica_.environment.auth;
+  const AuthBackend* backend = replica_.env.host.auth;
   // In the last two cases the leader may know that authentication was enabled.
   const bool active = replica_.auth.enabled() || state_may_be_stale(call) ||
                       (backend != nullptr && backend->audits()) || replica_.member_health->must_proxy() ||
@@ -111,7 +111,7 @@ bool Authorizer::logs_in_locally() const {
 }
 
 void Authorizer::add_local_token(std::string_view token, Principal principal) {
-  replica_.tokens.add_local(token, std::move(principal), replica_.now_ns());
+  replica_.tokens.add_local(token, std::move(principal), replica_.env.now_ns());
 }
 
 bool Authorizer::needs_leader(const Call& call, const auth::Access& access) const {
@@ -119,7 +119,7 @@ bool Authorizer::needs_leader(const Call& call, const auth::Access& access) cons
   if (call.method().id == api::MethodId::kLeaseKeepAlive) return state_may_be_stale(call);
   if (replica_.member_health->must_proxy() || is_local_administration(call.method())) return true;
   // Plugins are not asked when an entry is applied, so they must see the lease's current keys now.
-  const AuthBackend* backend = replica_.environment.auth;
+  const AuthBackend* backend = replica_.env.host.auth;
   return !access.leases.empty() && replica_.auth.enabled() && backend != nullptr && backend->authorizes();
 }
 
@@ -170,7 +170,7 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
     denial = adopt(call, *pending->token_principal, "token");
   } else if (!denial) {
     denial = identify(call, pending->is_admission);
-    const AuthBackend* backend = replica_.environment.auth;
+    const AuthBackend* backend = replica_.env.host.auth;
     if (denial && !token_of(call).empty() && !auth::index_of_token(token_of(call)) && backend != nullptr &&
         backend->verifies_tokens() && pending->may_wait)
       return verify_token(std::move(pending));
@@ -250,8 +250,7 @@ void Authorizer::verify_token(std::unique_ptr<Pending> pending) {
     }
     decide(std::move(pending));
   };
-  replica_.environment.auth->verify_token(credentials->token,
-                                          call.context().scope().guard(std::move(verified)));
+  replica_.env.host.auth->verify_token(credentials->token, call.context().scope().guard(std::move(verified)));
 }
 
 // Sets the caller's identity, as far as that needs no waiting. An anonymous caller gets none, and no denial.
@@ -264,12 +263,13 @@ Authorizer::Denial Authorizer::identify(Call& call, bool rechecks_token) {
     return std::nullopt;
   if (call.caller().identity && !rechecks_token) return std::nullopt;
   if (!token.empty()) {
-    auto identity = auth::index_of_token(token) ? replica_.tokens.find(token, replica_.now_ns()) : nullptr;
+    auto identity =
+        auth::index_of_token(token) ? replica_.tokens.find(token, replica_.env.now_ns()) : nullptr;
     if (identity == nullptr) return api::rpc_error(Error::kInvalidAuthToken);
     call.set_identity(std::move(identity));
     return std::nullopt;
   }
-  if (AuthBackend* backend = replica_.environment.auth; backend != nullptr && call.connection() != nullptr) {
+  if (AuthBackend* backend = replica_.env.host.auth; backend != nullptr && call.connection() != nullptr) {
     Principal principal;
     const plugin::Status status = backend->identify_client(*call.connection(), &principal);
     if (status.ok()) return adopt(call, std::move(principal), "plugin");
@@ -311,7 +311,7 @@ Authorizer::Denial Authorizer::check(const Call& call, const auth::Access& acces
 
 Authorizer::Denial Authorizer::ask_plugins(const Call& call, api::MethodId method,
                                            const auth::Access& access) {
-  AuthBackend* backend = replica_.environment.auth;
+  AuthBackend* backend = replica_.env.host.auth;
   const auth::Identity* identity = call.caller().identity.get();
   if (backend == nullptr || !backend->authorizes() || identity == nullptr || identity->system)
     return std::nullopt;
@@ -389,7 +389,7 @@ Authorizer::Denial Authorizer::check_entry(const EntryView& entry) const {
 // ---- Records
 
 void Authorizer::on_failed(const Call& call, const plugin::Buffer& request, const api::RpcError& error) {
-  const AuthBackend* backend = replica_.environment.auth;
+  const AuthBackend* backend = replica_.env.host.auth;
   if (backend == nullptr || !backend->audits()) return;
   for (const Error denial :
        {Error::kPermissionDenied, Error::kUserEmpty, Error::kUserNotFound, Error::kInvalidAuthToken}) {
@@ -402,13 +402,13 @@ void Authorizer::on_login(const Call& call, Principal principal, const Denial& d
   // An unknown name may be a password that was typed into the wrong field.
   if (denial && replica_.auth.find_user(principal.name) == nullptr) principal.name = "(unknown user)";
   if (denial) warn(call, "a login failed", denial->text, principal.name);
-  if (AuthBackend* backend = replica_.environment.auth; backend != nullptr && backend->audits())
+  if (AuthBackend* backend = replica_.env.host.auth; backend != nullptr && backend->audits())
     audit_login(*backend, call, principal, denial);
 }
 
 void Authorizer::audit(const Call& call, std::string_view request, const auth::Access& access,
                        const Denial& denial) {
-  AuthBackend* backend = replica_.environment.auth;
+  AuthBackend* backend = replica_.env.host.auth;
   if (backend == nullptr || !backend->audits()) return;
   if (call.method().id != api::MethodId::kLeaseRevoke)
     return audit_request(*backend, call, request, access, denial);
@@ -419,14 +419,14 @@ void Authorizer::audit(const Call& call, std::string_view request, const auth::A
 }
 
 bool Authorizer::has_inactive_plugin() const {
-  const AuthBackend* backend = replica_.environment.auth;
+  const AuthBackend* backend = replica_.env.host.auth;
   return backend != nullptr && backend->authorizes() && !replica_.auth.enabled();
 }
 
 void Authorizer::check_plugins() {
   const bool is_inactive = has_inactive_plugin();
   if (std::exchange(has_warned_of_plugin_, is_inactive) || !is_inactive) return;
-  log_warn(replica_.runtime.log,
+  log_warn(replica_.env.runtime.log,
            "an authorizer plugin is loaded, but enforces nothing while authentication is disabled; run "
            "`quoratectl auth enable`");
 }
@@ -435,13 +435,13 @@ void Authorizer::check_plugins() {
 void Authorizer::warn(const Call& call, std::string_view message, std::string_view reason,
                       std::string_view user) {
   constexpr uint64_t kIntervalNs = 1'000'000'000;
-  const uint64_t now = replica_.now_ns();
+  const uint64_t now = replica_.env.now_ns();
   if (now < next_warning_ns_) {
     ++suppressed_warnings_;
     return;
   }
   next_warning_ns_ = now + kIntervalNs;
-  log_warn(replica_.runtime.log, message,
+  log_warn(replica_.env.runtime.log, message,
            {{"remote", call.remote()},
             LogField::if_present("user", clipped(user)),
             {"reason", reason},

@@ -1,7 +1,7 @@
 #include "server/rpc/dispatcher.h"
 
 #include "peer/methods.h"
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 #include "server/rpc/relay.h"
 #include "server/rpc/service_context.h"
 #include "wire/primitive.h"
@@ -95,13 +95,13 @@ void Dispatcher::on_call(const plugin::CallInfo& info, plugin::ServerWriter* wri
 void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::ServerWriter* writer,
                        plugin::StreamReader** out) {
   const auto refuse = [&, origin = caller.origin](const api::RpcError& error) {
-    if (origin == Caller::Origin::kClient) replica_.metrics->rpc.on_refused(text_of(info.method), error);
+    if (origin == Caller::Origin::kClient) replica_.env.metrics->rpc.on_refused(text_of(info.method), error);
     writer->finish(static_cast<uint32_t>(error.grpc_code), {error.text.data(), error.text.size()}, {});
   };
   // A call whose deadline has as good as passed must have no effect, and the clock stands still during a loop
   // iteration.
   constexpr uint64_t kMinTimeNs = 1000;
-  if (info.deadline_ns != 0 && info.deadline_ns <= replica_.now_ns() + kMinTimeNs)
+  if (info.deadline_ns != 0 && info.deadline_ns <= replica_.env.now_ns() + kMinTimeNs)
     return refuse(api::context_deadline_exceeded());
   if (replica_.halted()) return refuse(api::rpc_error(api::Error::kStopped));
   if (replica_.joining) return refuse({api::GrpcCode::kUnavailable, std::string(peer::kJoiningText)});
@@ -125,7 +125,7 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
         method->id == api::MethodId::kAuthenticate && writer->query(api::kV2CallerId) != nullptr;
     if (*error == api::rpc_error(api::Error::kNoLeader) && caller.origin == Caller::Origin::kClient &&
         api::is_etcd_rpc(method->id))
-      replica_.metrics->rpc.count_version(*method, api_version_of(info));
+      replica_.env.metrics->rpc.count_version(*method, api_version_of(info));
     if (!is_v2_login || *error != api::rpc_error(api::Error::kNotSupportedForLearner)) return refuse(*error);
   }
 

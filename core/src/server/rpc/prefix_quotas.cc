@@ -4,7 +4,7 @@
 #include <boost/container/small_vector.hpp>
 
 #include "api/quota_error.h"
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 #include "server/state/txn.h"
 #include "telemetry/log.h"
 #include "telemetry/metrics.h"
@@ -52,7 +52,7 @@ void PrefixQuotas::set_quotas(std::vector<PrefixQuota> quotas) {
     prefixes.push_back(quota.prefix);
     State& state = states_.emplace_back(old != before.end() ? *old : State());
     state.quota = std::move(quota);
-    if (!state.in_flight) state.in_flight = std::make_shared<WritesInFlight>(*replica_.runtime.executor);
+    if (!state.in_flight) state.in_flight = std::make_shared<WritesInFlight>(*replica_.env.runtime.executor);
   }
   for (const State& state : before) state.in_flight->waiters->wake();
   prefixes_ = prefixes.empty() ? nullptr : std::make_shared<const mvcc::PrefixSet>(std::move(prefixes));
@@ -106,9 +106,9 @@ bool PrefixQuotas::check_near_limit(UnaryCall& call, const mvcc::UsageSums& used
   const bool is_new_key = put.demand.keys != 0;
   if (exceeds(quota, {used.bytes(), used.keys}, is_new_key)) {
     ++state.exceeded;
-    if (replica_.now_ns() >= state.next_log_ns) {
-      state.next_log_ns = replica_.now_ns() + kQuotaLogIntervalNs;
-      log_warn(replica_.runtime.log, "a prefix has used up its quota",
+    if (replica_.env.now_ns() >= state.next_log_ns) {
+      state.next_log_ns = replica_.env.now_ns() + kQuotaLogIntervalNs;
+      log_warn(replica_.env.runtime.log, "a prefix has used up its quota",
                {{"prefix", quota.prefix},
                 {"current-bytes", used.current_bytes},
                 {"history-bytes", used.history_bytes},

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 #include "wire/codec.h"
 
 namespace quorate::server {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 #include "server/rpc/own_call.h"
 #include "server/rpc/request_limits.h"
 #include "server/rpc/service_context.h"
@@ -36,7 +36,7 @@ void Requests::propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome an
 void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call,
                        OnOutcome answer) {
   if (proposed_size(request.size(), replica_.membership.self) >
-      max_request_bytes(replica_.options, call->caller()))
+      max_request_bytes(replica_.env.options, call->caller()))
     return call->finish(api::rpc_error(api::Error::kRequestTooLarge));
   router_.serve(std::move(call), kind <= EntryKind::kLeaseRevoke ? Need::kKeyWrite : Need::kOtherWrite,
                 [this, kind, request = std::move(request), answer = std::move(answer)](UnaryCall& c) mutable {
@@ -82,7 +82,7 @@ void Requests::admit_next_call(UnaryCall& call) {
   constexpr uint64_t kCallBytes = 4096;
   if (!replica_.cluster->is_distant() || call.message().size() >= kCallBytes) return;
   const size_t waiting = replica_.proposals->size() + replica_.reads->size();
-  if (waiting * kCallBytes < replica_.options.budget.proposals()) call.release_slot();
+  if (waiting * kCallBytes < replica_.env.options.budget.proposals()) call.release_slot();
 }
 
 void Requests::when_applied(Index index, Task task) {
@@ -94,15 +94,17 @@ bool Requests::must_refuse_streams() const { return replica_.member_health->must
 void Requests::ask_leader(const Call& call, AskCall ask, bool repeatable,
                           UniqueFunction<void(const LeaderAnswer&)> done) {
   ask.caller = encode_caller(call.caller(), call.remote());
-  replica_.leader_client->ask(std::move(ask), replica_.now_ns() + timeout_ns(), repeatable, std::move(done));
+  replica_.leader_client->ask(std::move(ask), replica_.env.now_ns() + timeout_ns(), repeatable,
+                              std::move(done));
 }
 
 void Requests::call_leader(std::string_view method, plugin::Buffer request, uint64_t timeout_ns,
                            UniqueFunction<void(const api::RpcError&, plugin::Buffer)> done) {
-  replica_.leader_client->call(method, std::move(request), replica_.now_ns() + timeout_ns, std::move(done));
+  replica_.leader_client->call(method, std::move(request), replica_.env.now_ns() + timeout_ns,
+                               std::move(done));
 }
 
-uint64_t Requests::timeout_ns() const { return replica_.request_timeout_ns(); }
+uint64_t Requests::timeout_ns() const { return replica_.env.request_timeout_ns(); }
 
 api::RpcError Requests::timeout_error(uint64_t since_ns) const {
   return replica_.cluster->timeout_error(since_ns);

@@ -1,7 +1,7 @@
 // ServiceContext and Admin: the narrow views of the Replica that handlers get.
 #include "server/rpc/service_context.h"
 
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 
 namespace quorate::server {
 namespace {
@@ -11,10 +11,10 @@ bool has_run(const MemberInfo& info) { return !info.client_urls.empty() || !info
 }  // namespace
 
 ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers, Standby& standby)
-    : scope_(replica.runtime.executor),
+    : scope_(replica.env.runtime.executor),
       replica_(replica),
       standby_(standby),
-      calls_(*replica.runtime.executor),
+      calls_(*replica.env.runtime.executor),
       limits_(replica),
       storage_quota_(replica),
       load_(replica),
@@ -27,13 +27,13 @@ ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers, Standby&
       admin_(replica),
       dispatcher_(replica, *this, handlers) {}
 
-const Runtime& ServiceContext::runtime() const { return replica_.runtime; }
-const NodeOptions& ServiceContext::options() const { return replica_.options; }
-uint64_t ServiceContext::now_ns() const { return replica_.now_ns(); }
-SlowLog& ServiceContext::slow_log() { return replica_.slow_log; }
-telemetry::NodeMetrics& ServiceContext::metrics() { return *replica_.metrics; }
+const Runtime& ServiceContext::runtime() const { return replica_.env.runtime; }
+const NodeOptions& ServiceContext::options() const { return replica_.env.options; }
+uint64_t ServiceContext::now_ns() const { return replica_.env.now_ns(); }
+SlowLog& ServiceContext::slow_log() { return replica_.env.slow_log; }
+telemetry::NodeMetrics& ServiceContext::metrics() { return *replica_.env.metrics; }
 api::IdGenerator& ServiceContext::ids() { return *replica_.ids; }
-NewSha256 ServiceContext::new_sha256() const { return replica_.environment.new_sha256; }
+NewSha256 ServiceContext::new_sha256() const { return replica_.env.host.new_sha256; }
 mvcc::Store& ServiceContext::store() { return *replica_.store; }
 lease::Lessor& ServiceContext::lessor() { return replica_.lessor; }
 watch::Hub& ServiceContext::hub() { return *replica_.hub; }
@@ -41,7 +41,7 @@ const Alarms& ServiceContext::alarms() const { return replica_.alarms; }
 const Membership& ServiceContext::membership() const { return replica_.membership; }
 const auth::AuthStore& ServiceContext::auth() const { return replica_.auth; }
 v2::Store& ServiceContext::v2() { return replica_.v2; }
-AuthBackend* ServiceContext::auth_backend() const { return replica_.environment.auth; }
+AuthBackend* ServiceContext::auth_backend() const { return replica_.env.host.auth; }
 uint64_t ServiceContext::term() const { return replica_.raft->term().value; }
 
 void ServiceContext::init_header() {
@@ -60,7 +60,7 @@ api::RpcError ServiceContext::to_error(mvcc::ReadError error, const std::string&
       // In a cluster the read has started a repair, and the other members have the record.
       if (!replica_.is_only_voter()) return member_is_repairing();
       return {api::GrpcCode::kDataLoss,
-              "etcdserver: " + text + " (storage-" + replica_.options.engine_name + ")"};
+              "etcdserver: " + text + " (storage-" + replica_.env.options.engine_name + ")"};
     case mvcc::ReadError::kEngine:
       return {api::GrpcCode::kUnavailable, "etcdserver: " + text};
     case mvcc::ReadError::kStopped:
@@ -90,7 +90,7 @@ std::vector<std::string> Admin::disk_errors() const {
   if (replica_.appender->is_full()) errors.emplace_back("the disk of the write-ahead log is full");
   if (replica_.member_health->facts().engine_is_full) errors.emplace_back("the storage engine has no space");
   if (replica_.store->engine_state() == mvcc::EngineState::kRecovering)
-    errors.push_back("the storage engine storage-" + replica_.options.engine_name +
+    errors.push_back("the storage engine storage-" + replica_.env.options.engine_name +
                      " has failed and is being reopened; see the log");
   if (!replica_.known_damage.empty())
     errors.push_back("the storage engine has lost data: " + replica_.known_damage);
@@ -103,7 +103,7 @@ std::optional<api::RpcError> Admin::require_protocol(uint32_t version, std::stri
   // From its first use on, older members are refused when they connect.
   if (replica_.required_protocol() >= version) return std::nullopt;
   for (const auto& [id, info] : replica_.membership.members()) {
-    const uint32_t spoken = id == replica_.membership.self ? replica_.newest_protocol
+    const uint32_t spoken = id == replica_.membership.self ? replica_.env.newest_protocol
                                                            : replica_.cluster->protocol_of(MemberId(id));
     // One that has never run is refused when it connects, should it be older.
     if (spoken >= version || (spoken == 0 && !has_run(info))) continue;
@@ -141,14 +141,14 @@ void Admin::call_member(MemberId member, std::string_view method, plugin::Buffer
                         UniqueFunction<void(const api::RpcError&, plugin::Buffer)> done) {
   peer::Peers* peers = replica_.cluster->peers();
   if (peers == nullptr) return done(api::rpc_error(api::Error::kMemberNotFound), {});
-  peers->call(member, method, std::move(request), replica_.now_ns() + timeout_ns, std::move(done));
+  peers->call(member, method, std::move(request), replica_.env.now_ns() + timeout_ns, std::move(done));
 }
 
 bool Admin::stopping() const { return replica_.stopping; }
 bool Admin::state_is_good() const { return replica_.state_is_good(); }
 std::optional<api::RpcError> Admin::standby_error() const {
   if (replica_.standby.role == StandbyRole::kBroken) return standby_is_broken(replica_.standby);
-  if (!replica_.standby.follows() || replica_.can_reach_source()) return std::nullopt;
+  if (!replica_.standby.follows() || replica_.env.can_reach_source()) return std::nullopt;
   return api::RpcError{api::GrpcCode::kUnavailable,
                        "etcdserver: this member belongs to a standby; start it with --standby-of"};
 }
@@ -156,7 +156,7 @@ bool Admin::is_leader() const { return replica_.raft->is_leader(); }
 bool Admin::is_established_leader() const { return replica_.apply_queue->is_established_leader(); }
 
 bool Admin::transfer_leadership(MemberId target, UniqueFunction<void(bool)> done) {
-  return replica_.cluster->transfer(target, replica_.now_ns() + replica_.request_timeout_ns(),
+  return replica_.cluster->transfer(target, replica_.env.now_ns() + replica_.env.request_timeout_ns(),
                                     std::move(done), /*is_requested=*/true);
 }
 

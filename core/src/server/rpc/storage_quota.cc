@@ -4,7 +4,7 @@
 
 #include "auth/policy.h"
 #include "base/assert.h"
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 #include "wire/codec.h"
 
 namespace quorate::server {
@@ -25,13 +25,13 @@ bool adds_data(const raft::Entry& entry) {
 }  // namespace
 
 int64_t StorageQuota::limit() const {
-  return replica_.options.quota_bytes == 0 ? kDefaultQuotaBytes : replica_.options.quota_bytes;
+  return replica_.env.options.quota_bytes == 0 ? kDefaultQuotaBytes : replica_.env.options.quota_bytes;
 }
 
 uint64_t StorageQuota::used() const {
   const uint64_t logical =
       replica_.store->logical_size() + replica_.v2.bytes() + kLeaseBytes * replica_.lessor.size();
-  if (!replica_.engine_is_volatile()) return logical;
+  if (!replica_.env.engine_is_volatile()) return logical;
   // With a volatile engine the log is never truncated, so its full segments are what fills the disk.
   return std::max(logical, replica_.wal->stats().full_segment_bytes);
 }

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/durations.h"
 #include "quorate/plugin/auth_revocation.h"
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 #include "server/rpc/service_context.h"
 
 namespace quorate::server {
@@ -42,7 +42,7 @@ api::RpcError ending_of(const Call& call, const api::RpcError& error) {
 }  // namespace
 
 StreamRecheck::StreamRecheck(Replica& replica, CallRegistry& calls)
-    : replica_(replica), calls_(calls), scope_(replica.runtime.executor) {}
+    : replica_(replica), calls_(calls), scope_(replica.env.runtime.executor) {}
 
 void StreamRecheck::on_allowed(Call& call) {
   const Caller& caller = call.caller();
@@ -71,8 +71,8 @@ void StreamRecheck::tick() {
 
 void StreamRecheck::check_token(Tokens::iterator entry) {
   Token& token = entry->second;
-  const uint64_t now = replica_.now_ns();
-  const AuthBackend* backend = replica_.environment.auth;
+  const uint64_t now = replica_.env.now_ns();
+  const AuthBackend* backend = replica_.env.host.auth;
   if (auth::index_of_token(entry->first)) {
     if (const auto identity = replica_.tokens.find(entry->first, now)) {
       token.was_found = true;
@@ -101,14 +101,14 @@ void StreamRecheck::verify_due() {
     auto verified = [this, &token = entry->second](const plugin::Status& status, const Principal& principal) {
       --verifying_;
       token.is_pending = false;
-      token.due_ns = replica_.now_ns() + kSecond;
+      token.due_ns = replica_.env.now_ns() + kSecond;
       const bool is_refused =
           status.code() == plugin::Code::kInvalid || status.code() == plugin::Code::kNotFound;
       if (status.ok()) accept(token, principal);
       if (is_refused) end_calls(token, api::rpc_error(api::Error::kInvalidAuthToken));
       verify_due();
     };
-    replica_.environment.auth->verify_token(entry->first, scope_.guard(std::move(verified)));
+    replica_.env.host.auth->verify_token(entry->first, scope_.guard(std::move(verified)));
   }
 }
 
@@ -118,9 +118,9 @@ void StreamRecheck::accept(Token& token, const Principal& principal) {
     end_calls(token, roles_have_changed());
     token.principal = principal;
   }
-  const uint64_t unix_ns = replica_.runtime.executor->clock().unix_ns(), unix_s = unix_ns / kSecond;
+  const uint64_t unix_ns = replica_.env.runtime.executor->clock().unix_ns(), unix_s = unix_ns / kSecond;
   const uint64_t expires_s = std::clamp(principal.expires_unix_s, unix_s + 1, unix_s + kMaxSeconds);
-  token.due_ns = replica_.now_ns() + (expires_s * kSecond - unix_ns);
+  token.due_ns = replica_.env.now_ns() + (expires_s * kSecond - unix_ns);
   token.give_up_ns = token.due_ns + plugin::kRecheckGraceSeconds * kSecond;
 }
 
@@ -132,7 +132,7 @@ void StreamRecheck::end_calls(Token& token, const api::RpcError& error) {
 }
 
 void StreamRecheck::check_policy() {
-  AuthBackend* backend = replica_.environment.auth;
+  AuthBackend* backend = replica_.env.host.auth;
   // A round ends before the next begins, so that frequent changes leave no stream out.
   if (backend == nullptr || !backend->authorizes() || (!visits_.empty() && !visits_.back().error)) return;
   const uint64_t version = backend->policy_version();
@@ -143,7 +143,7 @@ void StreamRecheck::check_policy() {
 
 void StreamRecheck::schedule_visits() {
   if (visits_.empty() || std::exchange(is_scheduled_, true)) return;
-  replica_.runtime.executor->post(scope_.guard([this] { make_visits(); }));
+  replica_.env.runtime.executor->post(scope_.guard([this] { make_visits(); }));
 }
 
 void StreamRecheck::make_visits() {

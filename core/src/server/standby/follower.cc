@@ -98,7 +98,7 @@ void Follower::fail(const std::string& cause) {
 
 void Follower::tick(int64_t source_revision) {
   if (!watch_) return;
-  const uint64_t now = session_.replica.now_ns();
+  const uint64_t now = session_.replica.env.now_ns();
   const bool is_current = is_verified_ && assembler_->position().revision >= source_revision;
   if (is_paused_ || is_current) progress_ns_ = now;
   if (is_verified_ && progress_ns_ > watch_began_ns_ + 10 * kSecond) {
@@ -206,7 +206,7 @@ void Follower::watch(int64_t start) {
   assembler_.emplace(start_, std::string(assembler_->digests()));
   assembler_->begin_watch(start);
   is_unproven_ = is_unproven_ || (start > start_.revision && start_.revision > 1);
-  progress_ns_ = watch_began_ns_ = session_.replica.now_ns();
+  progress_ns_ = watch_began_ns_ = session_.replica.env.now_ns();
   has_fragments_ = std::exchange(needs_fragments_, false);
   constexpr std::string_view kAll("\0", 1);
   const api::WatchCreateRequest create{
@@ -230,7 +230,7 @@ void Follower::on_verified() {
     return;
   }
   StandbyCommand bind{.kind = StandbyCommand::Kind::kBind, .cluster = session_.source.cluster()};
-  session_.replica.runtime.random->fill(&bind.fence, sizeof bind.fence);
+  session_.replica.env.runtime.random->fill(&bind.fence, sizeof bind.fence);
   bind.fence >>= 1;
   // The next attempt finds the standby bound, or binds it.
   stop();
@@ -263,7 +263,7 @@ void Follower::on_message(const plugin::Buffer& message) {
   }
   // A progress notification may come between fragments.
   if (!response.events.empty()) {
-    progress_ns_ = session_.replica.now_ns();
+    progress_ns_ = session_.replica.env.now_ns();
     const bool is_one_revision = assembler_->position().revision == whole;
     fragment_bytes_ = response.fragment && is_one_revision ? fragment_bytes_ + message.size() : 0;
     if (status.ok() && !response.fragment) status = assembler_->end_response();

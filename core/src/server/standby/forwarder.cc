@@ -62,18 +62,18 @@ Forwarder::Forwarder(Replica& replica, ServiceContext& context, RevisionWaiters&
       context_(context),
       revisions_(revisions),
       view_(view),
-      scope_(replica.runtime.executor),
-      current_at_ns_(replica.now_ns()) {}
+      scope_(replica.env.runtime.executor),
+      current_at_ns_(replica.env.now_ns()) {}
 
 // Before the call's own limit, so that the client learns the cause.
 uint64_t Forwarder::deadline_ns() const {
-  return replica_.now_ns() + replica_.request_timeout_ns() - kSecond;
+  return replica_.env.now_ns() + replica_.env.request_timeout_ns() - kSecond;
 }
 
 void Forwarder::on_state() {
-  if (!source_ && state().follows() && state().source_cluster != 0 && replica_.can_reach_source()) {
-    source_ = std::make_unique<SourceClient>(replica_.runtime.executor, replica_.environment.source,
-                                             replica_.options.standby, state().source_cluster);
+  if (!source_ && state().follows() && state().source_cluster != 0 && replica_.env.can_reach_source()) {
+    source_ = std::make_unique<SourceClient>(replica_.env.runtime.executor, replica_.env.host.source,
+                                             replica_.env.options.standby, state().source_cluster);
   }
   for (const Shared& forward : std::exchange(held_, {})) send(forward);
   if (state().follows()) return ask_revision();
@@ -87,7 +87,7 @@ void Forwarder::on_state() {
 
 void Forwarder::tick() {
   for (const Shared& forward : std::exchange(held_, {})) send(forward);
-  const uint64_t now = replica_.now_ns();
+  const uint64_t now = replica_.env.now_ns();
   for (std::vector<Read>* reads : {&asked_reads_, &queued_reads_}) {
     const auto end = std::find_if(reads->begin(), reads->end(),
                                   [now](const Read& read) { return read.deadline_ns > now; });
@@ -108,7 +108,7 @@ void Forwarder::tick() {
 }
 
 std::string Forwarder::outage() const {
-  if (!state().follows() || !replica_.can_reach_source()) return {};
+  if (!state().follows() || !replica_.env.can_reach_source()) return {};
   if (const auto fence = view_.foreign_fence()) return superseded(*fence).text;
   const api::RpcError error = source_ ? read_error_ : not_connected();
   if (!error.ok()) return lag_ns() > 3 * kSecond ? error.text : "";
@@ -173,7 +173,7 @@ void Forwarder::ask_revision() {
 // ---- Forwarded calls
 
 bool Forwarder::involves_leases(const UnaryCall& call) const {
-  wire::Arena arena(max_decoded_bytes(replica_.options, call.caller()));
+  wire::Arena arena(max_decoded_bytes(replica_.env.options, call.caller()));
   auth::Access access;
   return auth::expand(call.method().id, text_of(call.message()), arena, &access) !=
              wire::DecodeError::kNone ||
@@ -202,7 +202,7 @@ void Forwarder::send(const Shared& forward) {
   if (!state().is_standby()) return forward->run_locally();
   if (const Failure error = context_.admin().standby_error()) return call.finish(*error);
   if (const auto fence = view_.foreign_fence()) return call.finish(superseded(*fence));
-  if (replica_.now_ns() >= forward->deadline_ns)
+  if (replica_.env.now_ns() >= forward->deadline_ns)
     return call.finish(source_ ? api::rpc_error(api::Error::kTimeout) : not_connected());
   if (!source_ || (state().role == StandbyRole::kFencing && !is_lease_query(call)))
     return held_.push_back(forward);
@@ -326,7 +326,7 @@ void Forwarder::renew(int64_t lease, uint64_t deadline, Renewed done) {
       [this, lease, deadline, done = std::move(done)](const api::RpcError& error,
                                                       const api::LeaseKeepAliveResponse& response) mutable {
         if (error.ok() && (response.TTL > 0 || state().is_standby())) return done({}, response.TTL);
-        if (state().follows() && replica_.now_ns() >= deadline)
+        if (state().follows() && replica_.env.now_ns() >= deadline)
           return done({api::GrpcCode::kUnavailable, error.text}, std::nullopt);
         scope_.after(state().follows() ? kRetryNs : 0,
                      [this, lease, deadline, done = std::move(done)]() mutable {

@@ -31,7 +31,7 @@ class Forwarder final : public Upstream {
 
   int64_t source_revision() const { return source_revision_; }  // 0: not known
   // The time since this member last had all of the source's revisions, or since it was made.
-  uint64_t lag_ns() const { return replica_.now_ns() - current_at_ns_; }
+  uint64_t lag_ns() const { return replica_.env.now_ns() - current_at_ns_; }
   uint64_t forwarded_calls() const { return forwarded_calls_; }
   const SourceClient* source() const { return source_.get(); }  // may be null
 

@@ -16,7 +16,7 @@ constexpr uint64_t kLostAfterNs = 5 * kSecond;
 
 Leader::Leader(Replica& replica, RevisionWaiters& revisions, const StorageQuota& quota,
                const SourceView& view)
-    : session_(replica, revisions), quota_(quota), view_(view), scope_(replica.runtime.executor) {}
+    : session_(replica, revisions), quota_(quota), view_(view), scope_(replica.env.runtime.executor) {}
 
 void Leader::on_state() {
   const StandbyState& state = session_.state();
@@ -35,7 +35,7 @@ void Leader::on_state() {
       finish(request, state.is_standby() ? standby_is_broken(state).text : "");
     } else if (role_ == StandbyRole::kFollowing && request->fence == state.fence() && request->fence != 0) {
       request->blockers = {"the promotion was aborted: " + state.cause};
-      report_abort(request, session_.replica.now_ns() + SourceClient::kTimeoutNs);
+      report_abort(request, session_.replica.env.now_ns() + SourceClient::kTimeoutNs);
     }
   }
 }
@@ -43,7 +43,7 @@ void Leader::on_state() {
 void Leader::report_abort(const Shared& request, uint64_t deadline_ns) {
   if (!request->done) return;
   const std::string leftover = view_.leftover_fence();
-  if (!leftover.empty() && session_.replica.now_ns() < deadline_ns)
+  if (!leftover.empty() && session_.replica.env.now_ns() < deadline_ns)
     return scope_.after(kSecond / 10, [this, request, deadline_ns] { report_abort(request, deadline_ns); });
   if (leftover.empty() && !view_.foreign_fence() && role_ == StandbyRole::kFollowing)
     request->blockers[0] += "; the source stays in charge";
@@ -76,7 +76,7 @@ void Leader::check(bool ignore_clients, Checked done) {
 }
 
 void Leader::promote(const api::StandbyPromoteRequest& request, AskConsent ask_consent, Checked done) {
-  if (!request.dry_run) log_info(session_.replica.runtime.log, "a promotion was requested");
+  if (!request.dry_run) log_info(session_.replica.env.runtime.log, "a promotion was requested");
   start({request, std::move(ask_consent), std::move(done)});
 }
 
@@ -203,8 +203,8 @@ void Leader::force(const Shared& request) {
   };
   // One failure may be only an election of the source's.
   const auto ask = [this, request, promote,
-                    deadline = session_.replica.now_ns() + kLostAfterNs](auto again) -> void {
-    const uint64_t now = session_.replica.now_ns();
+                    deadline = session_.replica.env.now_ns() + kLostAfterNs](auto again) -> void {
+    const uint64_t now = session_.replica.env.now_ns();
     if (session_.source.refused_ns() >= deadline - kLostAfterNs) {
       return finish(request, "the source is running, and refuses the standby (" + session_.source.refusal() +
                                  "); correct the --standby-* flags, or stop the source first");

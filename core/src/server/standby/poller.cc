@@ -36,11 +36,11 @@ Poller::Poller(Session& session, Follower& follower)
 
 void Poller::tick() {
   if (auth_copy_ && auth_copy_watch_ != follower_.watch_number()) fail_auth_copy(follower_.failure());
-  if (is_polling_ || !follower_.is_verified() || session_.replica.now_ns() < next_poll_ns_) return;
+  if (is_polling_ || !follower_.is_verified() || session_.replica.env.now_ns() < next_poll_ns_) return;
   is_polling_ = true;
   sync(false, [this](const api::RpcError& error) {
     is_polling_ = false;
-    next_poll_ns_ = session_.replica.now_ns() + kIntervalNs;
+    next_poll_ns_ = session_.replica.env.now_ns() + kIntervalNs;
     if (!error.ok()) session_.warn("cannot copy the source's leases and compaction; retrying", error.text);
   });
 }
@@ -155,8 +155,8 @@ void Poller::suspect(const Shared& poll, const std::string& cause) {
 void Poller::fail_auth_copy(const std::string& cause) {
   auth_copy_.reset();
   auth_failure_ = cause;
-  next_copy_ns_ = session_.replica.now_ns() + backoff_ns(kSecond, ++failed_copies_, 600 * kSecond) +
-                  (session_.replica.now_ns() - copy_began_ns_);
+  next_copy_ns_ = session_.replica.env.now_ns() + backoff_ns(kSecond, ++failed_copies_, 600 * kSecond) +
+                  (session_.replica.env.now_ns() - copy_began_ns_);
   session_.warn("cannot copy the source's users and roles; retrying", cause);
 }
 
@@ -168,10 +168,11 @@ void Poller::finish(const Shared& poll, const api::RpcError& error) {
 }
 
 void Poller::copy_auth() {
-  if (auth_copy_ || session_.replica.now_ns() < next_copy_ns_) return;
-  log_info(session_.replica.runtime.log, "the source's users or roles have changed; reading its snapshot");
+  if (auth_copy_ || session_.replica.env.now_ns() < next_copy_ns_) return;
+  log_info(session_.replica.env.runtime.log,
+           "the source's users or roles have changed; reading its snapshot");
   auth_copy_watch_ = follower_.watch_number();
-  copy_began_ns_ = session_.replica.now_ns();
+  copy_began_ns_ = session_.replica.env.now_ns();
   const auto on_copied = [this](const api::RpcError& error) {
     error.ok() ? auth_copy_.reset() : fail_auth_copy(error.text);
     if (error.ok()) auth_failure_.clear();

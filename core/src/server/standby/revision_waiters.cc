@@ -32,7 +32,7 @@ void RevisionWaiters::expire() {
   std::vector<Done> expired;
   for (auto at = waiters_.begin(); at != waiters_.end();) {
     const auto current = at++;
-    if (current->second.deadline_ns <= replica_.now_ns())
+    if (current->second.deadline_ns <= replica_.env.now_ns())
       expired.push_back(std::move(waiters_.extract(current).mapped().done));
   }
   for (Done& done : expired) done(api::rpc_error(api::Error::kTimeout));

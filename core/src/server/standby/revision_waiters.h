@@ -5,7 +5,7 @@
 
 #include <map>
 
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 
 namespace quorate::server::standby {
 

@@ -6,7 +6,7 @@ namespace quorate::server::standby {
 
 Session::Session(Replica& leader, RevisionWaiters& revisions)
     : replica(leader),
-      source(executor(), leader.environment.source, leader.options.standby, leader.standby.source_cluster),
+      source(executor(), leader.env.host.source, leader.env.options.standby, leader.standby.source_cluster),
       revisions_(revisions),
       scope_(executor()) {}
 
@@ -28,7 +28,7 @@ void Session::propose(const backup::ChangeBatch& changes, Done done) {
 }
 
 void Session::when_applied(int64_t revision, uint64_t timeout_ns, Done done) {
-  revisions_.wait(revision, replica.now_ns() + timeout_ns, scope_.guard(std::move(done)));
+  revisions_.wait(revision, replica.env.now_ns() + timeout_ns, scope_.guard(std::move(done)));
 }
 
 void Session::declare_broken(const std::string& cause) {
@@ -44,10 +44,10 @@ void Session::propose_break(const std::string& cause) {
 }
 
 void Session::warn(std::string_view message, const std::string& reason) {
-  const uint64_t now = replica.now_ns();
+  const uint64_t now = replica.env.now_ns();
   std::erase_if(warned_ns_, [now](const auto& warned) { return now - warned.second > 60 * kSecond; });
   if (warned_ns_.emplace(std::string(message) + reason, now).second)
-    log_warn(replica.runtime.log, message, {{"reason", reason}});
+    log_warn(replica.env.runtime.log, message, {{"reason", reason}});
 }
 
 }  // namespace quorate::server::standby

@@ -12,13 +12,13 @@ namespace quorate::server::standby {
 
 class Session {
  public:
-  // Both outlive it. REQUIRES: replica.can_reach_source().
+  // Both outlive it. REQUIRES: replica.env.can_reach_source().
   Session(Replica& replica, RevisionWaiters& revisions);
 
   Replica& replica;
   SourceClient source;
 
-  Executor* executor() const { return replica.runtime.executor; }
+  Executor* executor() const { return replica.env.runtime.executor; }
   const StandbyState& state() const { return replica.standby; }
   const Scope& scope() const { return scope_; }
   int64_t revision() const { return replica.store->revision(); }

@@ -16,8 +16,10 @@ std::string describe_foreign_fence(uint64_t fence) {
 }
 
 SourceView::SourceView(Replica& replica)
-    : replica_(replica), path_(replica.data_dir.path("source-fence")), scope_(replica.runtime.executor) {
-  if (!read_file(*replica.runtime.files, path_, 64, &saved_).ok()) saved_.clear();
+    : replica_(replica),
+      path_(replica.env.data_dir.path("source-fence")),
+      scope_(replica.env.runtime.executor) {
+  if (!read_file(*replica.env.runtime.files, path_, 64, &saved_).ok()) saved_.clear();
   was_unfenced_ = saved_ == kUnfencedNote;
   if (saved_.starts_with(kForeignNote))
     foreign_fence_ = std::strtoull(&saved_[kForeignNote.size()], nullptr, 16);
@@ -36,7 +38,7 @@ void SourceView::read(SourceClient& source, SourceClient::Done<int64_t> done) {
 }
 
 void SourceView::note(const StandbyState& before, const std::vector<Alarms::Alarm>& alarms) {
-  seen_unix_s_ = replica_.runtime.executor->clock().unix_ns() / kSecond;
+  seen_unix_s_ = replica_.env.runtime.executor->clock().unix_ns() / kSecond;
   no_space_.clear();
   foreign_fence_.reset();
   bool has_own_fence = false;
@@ -60,9 +62,9 @@ void SourceView::save() {
                                           : std::string(was_unfenced_ ? kUnfencedNote : "");
   if (text == saved_ || std::exchange(is_saving_, true)) return;
   const auto status = std::make_shared<plugin::Status>();
-  replica_.runtime.executor->offload(
+  replica_.env.runtime.executor->offload(
       Lane::kBulk,
-      [files = replica_.runtime.files, path = path_, text, status] {
+      [files = replica_.env.runtime.files, path = path_, text, status] {
         *status = replace_file(*files, path, [&](const std::string&, File& file) {
           return file.append({text.data(), text.size()});
         });
@@ -71,7 +73,7 @@ void SourceView::save() {
         if (status->ok())
           saved_ = text;
         else
-          log_warn(replica_.runtime.log, "cannot note the source's fence; retrying",
+          log_warn(replica_.env.runtime.log, "cannot note the source's fence; retrying",
                    {{"error", status->text()}});
         scope_.after(status->ok() ? 0 : 10 * kSecond, [this] {
           is_saving_ = false;
@@ -82,14 +84,14 @@ void SourceView::save() {
 
 void SourceView::tick() {
   if (state().follows() || state().attempts == 0 || state().source_cluster == 0 ||
-      !replica_.can_reach_source() || replica_.now_ns() < next_read_ns_)
+      !replica_.env.can_reach_source() || replica_.env.now_ns() < next_read_ns_)
     return;
   if (!source_)
-    source_ = std::make_unique<SourceClient>(replica_.runtime.executor, replica_.environment.source,
-                                             replica_.options.standby, state().source_cluster);
+    source_ = std::make_unique<SourceClient>(replica_.env.runtime.executor, replica_.env.host.source,
+                                             replica_.env.options.standby, state().source_cluster);
   source_->skips_standbys = true;  // the old site may have been seeded from this cluster
   next_read_ns_ = UINT64_MAX;
-  read(*source_, [this](const api::RpcError&, int64_t) { next_read_ns_ = replica_.now_ns() + kSecond; });
+  read(*source_, [this](const api::RpcError&, int64_t) { next_read_ns_ = replica_.env.now_ns() + kSecond; });
 }
 
 std::vector<Alarms::Alarm> SourceView::alarms() const {
@@ -121,7 +123,7 @@ std::vector<std::string> SourceView::problems() const {
   if (state().role != StandbyRole::kPrimary || !replica_.alarms.get(api::AlarmType::kCorrupt).empty())
     return all;
   if (!answers_ && source_ && !source_->foreign_urls().empty() &&
-      replica_.now_ns() < source_->refused_ns() + 10 * kSecond)
+      replica_.env.now_ns() < source_->refused_ns() + 10 * kSecond)
     all.push_back("another cluster serves at the old source's URL " + source_->foreign_urls().begin()->first +
                   ", and is not fenced. Stop it, or if that is intended, remove the --standby-* flags");
   if (!answers_) return all;

@@ -6,7 +6,7 @@
 
 #include <optional>
 
-#include "server/replication/replica.h"
+#include "server/member/replica.h"
 #include "server/standby/queries.h"
 
 namespace quorate::server::standby {

@@ -26,7 +26,7 @@ Standby::Standby(Replica& replica, ServiceContext& context, Task on_promoted)
 Standby::~Standby() = default;
 
 plugin::Status Standby::check_options() const {
-  if (replica_.options.standby.urls.empty() || replica_.standby.role != StandbyRole::kNone) return {};
+  if (replica_.env.options.standby.urls.empty() || replica_.standby.role != StandbyRole::kNone) return {};
   return {plugin::Code::kInvalid,
           "--standby-of: this member's data is not a standby's; remove the flag to serve this data on its "
           "own. To make a standby instead, check that the source has the data that you need, move each "
@@ -38,8 +38,8 @@ void Standby::update() {
   if (!parts_) {
     parts_ = std::make_unique<Parts>(replica_, context_);
     context_.router().set_upstream(&parts_->forwarder);
-    if (replica_.standby.follows() && !replica_.can_reach_source())
-      log_error(replica_.runtime.log, "this member belongs to a standby; start it with --standby-of");
+    if (replica_.standby.follows() && !replica_.env.can_reach_source())
+      log_error(replica_.env.runtime.log, "this member belongs to a standby; start it with --standby-of");
   }
   on_change();
   update_leader();
@@ -57,7 +57,7 @@ void Standby::on_change() {
 
 void Standby::announce(const StandbyState& before) {
   const StandbyState& state = replica_.standby;
-  Log* const log = replica_.runtime.log;
+  Log* const log = replica_.env.runtime.log;
   if (state.source_fenced && !before.source_fenced && before.role == StandbyRole::kPrimary)
     log_warn(log, "the old source has returned and is now fenced; it may have taken writes meanwhile");
   if (state.role == before.role) return;
@@ -87,7 +87,7 @@ void Standby::update_leader() {
   // A source that was never verified may be any cluster, so it is not fenced after a forced promotion.
   const bool has_work = state.is_standby() || (!state.source_fenced && state.source_cluster != 0);
   const bool is_wanted =
-      has_work && replica_.apply_queue->is_established_leader() && replica_.can_reach_source();
+      has_work && replica_.apply_queue->is_established_leader() && replica_.env.can_reach_source();
   if (is_wanted == (parts_->leader != nullptr)) return;
   if (is_wanted) {
     parts_->leader = std::make_unique<standby::Leader>(replica_, parts_->revisions, context_.storage_quota(),
@@ -112,11 +112,11 @@ void Standby::tick() {
         [](const Call& call) { return api::is_watch(call.method().id) && call.require_leader(); },
         api::rpc_error(api::Error::kNoLeader));
   if (const std::vector<std::string> now = problems();
-      now != parts_->logged_problems && replica_.now_ns() >= parts_->next_log_ns) {
+      now != parts_->logged_problems && replica_.env.now_ns() >= parts_->next_log_ns) {
     for (const std::string& problem : now)
-      log_warn(replica_.runtime.log, "the standby needs attention", {{"reason", problem}});
+      log_warn(replica_.env.runtime.log, "the standby needs attention", {{"reason", problem}});
     parts_->logged_problems = now;
-    parts_->next_log_ns = replica_.now_ns() + 10 * kSecond;
+    parts_->next_log_ns = replica_.env.now_ns() + 10 * kSecond;
   }
 }
 
@@ -165,7 +165,7 @@ void Standby::describe(wire::Arena& arena, api::StandbyResponse* out) const {
   const StandbyState& state = replica_.standby;
   out->role = name_of(state.role);
   out->cause = state.cause;
-  for (const std::string& url : replica_.options.standby.urls) out->source_urls.push_back(arena, url);
+  for (const std::string& url : replica_.env.options.standby.urls) out->source_urls.push_back(arena, url);
   out->source_cluster_id = state.source_cluster;
   out->compared_revision = state.compared_revision;
   out->compared_unix_seconds = state.compared_unix_s;
@@ -186,7 +186,7 @@ std::vector<std::string> Standby::why_no_leader() const {
   if (state.role == StandbyRole::kNone) return {"this cluster is not a standby"};
   if (state.role == StandbyRole::kBroken) return {standby_is_broken(state).text};
   if (!replica_.apply_queue->is_established_leader()) return {"the standby has no leader"};
-  return {"the standby's leader, " + replica_.options.name + ", was started without --standby-of"};
+  return {"the standby's leader, " + replica_.env.options.name + ", was started without --standby-of"};
 }
 
 void Standby::check(Checked done) {

@@ -16,6 +16,7 @@
 #include "quorate/node.h"
 #include "server/disk/data_dir.h"
 #include "server/disk/stamp.h"
+#include "server/member/member_env.h"
 #include "server/replication/cluster.h"
 #include "server/replication/pipeline.h"
 #include "server/replication/slow_log.h"
@@ -38,22 +39,16 @@ struct Replica {
   Replica(const Replica&) = delete;
   Replica& operator=(const Replica&) = delete;
 
-  const NodeEnvironment environment;
-  const Runtime& runtime = environment.runtime;
-  const NodeOptions options;
-  DataDir data_dir;
-  // Shared with stores, which may outlive the node on a worker thread.
-  const std::shared_ptr<telemetry::NodeMetrics> metrics = std::make_shared<telemetry::NodeMetrics>();
+  MemberEnv env;
 
   // ---- The replicated state. Installing a snapshot replaces `store` and `applier`: fetch them on each use.
   Membership membership;
   Alarms alarms;
   lease::Lessor lessor;
   auth::AuthStore auth;
-  auth::TokenTable tokens{options.auth_token_ttl_ns};  // not replicated, but fed by the log
+  auth::TokenTable tokens{env.options.auth_token_ttl_ns};  // not replicated, but fed by the log
   v2::Store v2;
   StandbyState standby;
-  SlowLog slow_log;
   std::unique_ptr<mvcc::Store> store;
   std::string store_directory;  // its name in the data directory, as the log's Base has it
   std::string base_members;     // the member list of the Base in force
@@ -85,17 +80,11 @@ struct Replica {
   std::string known_damage;  // what the engine has lost, while no other member can repair it
   // The log holds changes of users and roles from before the start, and the member has not caught up.
   bool auth_replay_pending = false;
-  std::string pending_root_hash;                    // not empty: clients are refused, see RootSetup
-  uint32_t newest_protocol = peer::kNewestVersion;  // tests lower it to act as an older release
+  std::string pending_root_hash;  // not empty: clients are refused, see RootSetup
   bool joining = false;
   bool stopping = false;
   bool failed = false;
 
-  uint64_t now_ns() const { return runtime.executor->clock().monotonic_ns(); }
-  // A clock that also advances within one loop iteration.
-  Clock* stopwatch() const;
-  // After this time proposals and linearizable reads end with "request timed out".
-  uint64_t request_timeout_ns() const { return 5'000'000'000 + 2 * options.election_ms * 1'000'000; }
   // The oldest peer protocol whose members can apply this cluster's log.
   uint32_t required_protocol() const {
     if (standby.role != StandbyRole::kNone) return peer::kStandbyVersion;
@@ -108,11 +97,6 @@ struct Replica {
   bool is_learner() const;
   // Snapshots come from leaders, so such a member cannot get one.
   bool is_only_voter() const;
-  bool can_reach_source() const { return environment.source != nullptr && !options.standby.urls.empty(); }
-  bool engine_is_volatile() const { return (environment.engine_capabilities & plugin::kCapVolatile) != 0; }
-
-  wal::Options wal_options() const;
-  mvcc::StoreOptions store_options() const;
   // Makes a new applier for `store`, and loads the state records that `recovered` holds on top of
   // `membership`.
   plugin::Status restore_state(const mvcc::Recovered& recovered);
