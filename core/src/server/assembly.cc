@@ -128,8 +128,8 @@ void Server::assemble_leases() {
   };
   leases_ = std::make_unique<LeaseKeeper>(
       LeaseKeeper::Parts{*r.env.runtime.executor, r.lessor, *r.member_health, *r.proposals, *r.reads,
-                         *r.apply_queue, r.auth, r.standby, r.stopping, *r.env.metrics, authorize},
-      LeaseCheckpointer::Parts{*r.scheduler, r.env.runtime.log, r.lessor, *r.proposals, r.stopping,
+                         *r.apply_queue, r.auth, r.standby, r.status, *r.env.metrics, authorize},
+      LeaseCheckpointer::Parts{*r.scheduler, r.env.runtime.log, r.lessor, *r.proposals, r.status,
                                r.env.options.lease_checkpoint_interval_ns, started_ns_, check_versions});
 }
 

@@ -40,7 +40,7 @@ Status Bootstrap::open() {
   if (options.join_existing) {
     if (replica_.env.host.dialer == nullptr)
       return Status(Code::kUnsupported, "a running cluster cannot be joined without a peer transport");
-    replica_.joining = true;
+    replica_.status.begin_join();
     return {};
   }
   if (status = found_cluster(); !status.ok()) return status;
@@ -97,7 +97,7 @@ void Bootstrap::join(UniqueFunction<void(const Status&)> done) {
   // No client is served yet, so the loop may wait for the disk. The log begins empty: the leader sends a
   // snapshot first, and with it the voters.
   auto joined = [this, done = std::move(done)](Status status, Membership membership) mutable {
-    if (replica_.halted()) return;
+    if (replica_.status.is_halted()) return;
     if (status.ok()) {
       replica_.membership = std::move(membership);
       status = create_log({.members = encode_members(replica_.membership)}, new_metadata(), Term());
@@ -131,7 +131,7 @@ Status Bootstrap::open_existing() {
 
   if (status = decide_force(log); !status.ok()) return status;
   if (!must_be_silent_.empty()) {
-    replica_.joining = true;
+    replica_.status.begin_join();
     return {};
   }
   mvcc::Recovered recovered;
@@ -173,7 +173,7 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   membership.cluster_id = log.metadata.cluster.value;
   membership.self = log.metadata.member.value;
   // The engine's member records go on top of the base's. Without an engine the log's latest list counts.
-  const bool state_lost = replica_.health == StateHealth::kRebuilding;
+  const bool state_lost = replica_.status.is_rebuilding();
   if (!decode_members(state_lost ? members_in(log) : log.base.members, &membership))
     return Status(Code::kCorruption, "the member list in the write-ahead log is malformed");
   if (membership.members().size() != 1 && replica_.env.host.dialer == nullptr)
@@ -194,7 +194,7 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
 void Bootstrap::restore_raft(wal::Recovered log, const mvcc::Recovered& recovered) {
   const NodeOptions& options = replica_.env.options;
   const Membership& membership = replica_.membership;
-  const bool state_lost = replica_.health == StateHealth::kRebuilding;
+  const bool state_lost = replica_.status.is_rebuilding();
   raft::Options raft_options =
       raft::options_for_timers(Cluster::kTickMs, static_cast<uint32_t>(options.heartbeat_ms),
                                static_cast<uint32_t>(options.election_ms));
@@ -202,12 +202,13 @@ void Bootstrap::restore_raft(wal::Recovered log, const mvcc::Recovered& recovere
   raft_options.pre_vote = options.pre_vote;
   replica_.env.runtime.random->fill(&raft_options.seed, sizeof raft_options.seed);
   const Index applied = state_lost ? log.start.index : std::max(recovered.applied, log.base.index);
-  replica_.auth_replay_pending =
+  const bool replays_auth_changes =
       std::any_of(log.entries.begin(), log.entries.end(), [&](const raft::Entry& entry) {
         if (entry.index <= applied || entry.type != raft::EntryType::kNormal) return false;
         const std::optional<EntryView> view = decode_entry(entry.data);
         return view && view->kind == EntryKind::kAuthChange;
       });
+  if (replays_auth_changes) replica_.status.begin_auth_replay();
   raft::Restored restored{.hard_state = log.hard_state,
                           .base = {log.start.index, log.start.term},
                           .entries = std::move(log.entries),
@@ -250,7 +251,7 @@ void Bootstrap::check_silence(UniqueFunction<void(const Status&)> done) {
            {{"peer-urls", urls}});
   // No client is served yet, so the loop may wait for the disk.
   auto checked = [this, done = std::move(done)](bool is_silent) mutable {
-    if (replica_.halted()) return;
+    if (replica_.status.is_halted()) return;
     were_silent_ = is_silent;
     const Status status = open_existing();
     if (status.ok()) (void)warn_if_peer_urls_differ();
@@ -388,7 +389,7 @@ Status Bootstrap::replace_state(const Status& why, const wal::Recovered& log, mv
   if (Status s = replica_.env.data_dir.new_engine_directory(options.engine_name, &replica_.store_directory);
       !s.ok())
     return s;
-  replica_.health = StateHealth::kRebuilding;
+  replica_.status.begin_rebuild();
   return mvcc::Store::open(replica_.env.runtime, replica_.env.host.engine,
                            replica_.env.data_dir.path(replica_.store_directory), options.engine_options,
                            replica_.env.store_options(), store_events_(), &replica_.store, recovered);

@@ -98,7 +98,7 @@ Server::~Server() {
 
 Status Server::open() {
   if (Status s = bootstrap_.open(); !s.ok()) return s;
-  return replica_.joining ? Status() : finish_open();
+  return replica_.status.is_joining() ? Status() : finish_open();
 }
 
 Status Server::finish_open() {
@@ -134,11 +134,11 @@ void Server::assemble() {
 }
 
 void Server::begin() {
-  if (replica_.joining) {
+  if (replica_.status.is_joining()) {
     return bootstrap_.join([this](const Status& status) {
       if (!status.ok()) return fatal(status.text());
       if (Status s = finish_open(); !s.ok()) return fatal(s.text());
-      replica_.joining = false;
+      replica_.status.end_join();
       begin();
     });
   }
@@ -155,7 +155,7 @@ void Server::begin() {
 void Server::drain(Task done) {
   drained_ = std::move(done);
   context_.lock_cleaner().drain();
-  if (replica_.joining || replica_.failed) return finish_locks();
+  if (replica_.status.is_joining() || replica_.status.has_failed()) return finish_locks();
   if (!removed_) return transfer_leadership();
   // The others must hear from it that it knows, and its clients what was decided before.
   drain_timer_ =
@@ -175,7 +175,7 @@ void Server::transfer_leadership() {
 void Server::finish_locks() {
   const uint64_t now = replica_.env.now_ns();
   const uint64_t timeout_ns = removed_ ? 0 : 5 * kSecond;  // the others do not respond to a removed member
-  context_.lock_cleaner().finish(replica_.failed ? now : now + timeout_ns / 2,
+  context_.lock_cleaner().finish(replica_.status.has_failed() ? now : now + timeout_ns / 2,
                                  [this, deadline_ns = now + timeout_ns] { end_calls(deadline_ns); });
 }
 
@@ -186,8 +186,8 @@ namespace {
 void finish_log(Replica& replica, TimerId& timer, uint64_t deadline_ns, Task done) {
   // Seals the log's last batch, so that damage to it cannot look like a torn tail later.
   if (replica.wal) replica.wal->idle_mark();
-  if (!replica.wal || replica.joining || replica.failed || replica.cluster->alone() || replica.wal->idle() ||
-      replica.env.now_ns() >= deadline_ns)
+  if (!replica.wal || replica.status.is_joining() || replica.status.has_failed() ||
+      replica.cluster->alone() || replica.wal->idle() || replica.env.now_ns() >= deadline_ns)
     return replica.env.runtime.executor->post(std::move(done));
   timer = replica.env.runtime.executor->at(replica.env.now_ns() + kSecond / 1000,
                                            [&replica, &timer, deadline_ns, done = std::move(done)]() mutable {
@@ -198,9 +198,9 @@ void finish_log(Replica& replica, TimerId& timer, uint64_t deadline_ns, Task don
 }  // namespace
 
 void Server::end_calls(uint64_t deadline_ns) {
-  replica_.stopping = true;
+  replica_.status.begin_stop();
   permit_exit();
-  if (!replica_.joining && !replica_.failed && !replica_.cluster->alone() &&
+  if (!replica_.status.is_joining() && !replica_.status.has_failed() && !replica_.cluster->alone() &&
       !replica_.member_health->is_out_of_space())
     replica_.vote_guard->persist();
   // Streams, locks and elections end now; other calls get their response.
@@ -222,7 +222,7 @@ void Server::end_calls(uint64_t deadline_ns) {
 }
 
 Status Server::close() {
-  replica_.stopping = true;
+  replica_.status.begin_stop();
   permit_exit();
   context_.lock_cleaner().close();
   peer_service_.responses().close();

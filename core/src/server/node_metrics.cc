@@ -53,12 +53,13 @@ void write_identity(const Replica& replica, MetricsWriter* out) {
                {{"cluster_version", version.substr(0, version.rfind('.'))}});
   if (membership.self != 0) out->gauge("etcd_server_id", "This member's id.", 1, {{"server_id", self}});
   out->gauge("quorate_member_info", "This member's name.", 1, {{"name", replica.env.options.name}});
-  out->gauge("etcd_server_has_leader", "1 if a leader is known.", !replica.joining && replica.raft->leader());
+  out->gauge("etcd_server_has_leader", "1 if a leader is known.",
+             !replica.status.is_joining() && replica.raft->leader());
   out->gauge("etcd_server_is_leader", "1 if this member leads.",
-             !replica.joining && replica.raft->is_leader());
+             !replica.status.is_joining() && replica.raft->is_leader());
   out->gauge("quorate_leader_priority", "This member's --leader-priority.",
              replica.env.options.leader_priority);
-  if (!replica.joining) {
+  if (!replica.status.is_joining()) {
     for (const auto& [id, obstacle, wait_ns] :
          replica.member_health->preference().preferred(replica.env.now_ns()))
       out->gauge("quorate_preferred_leader_wait_seconds",
@@ -280,7 +281,7 @@ void write_integrity(const Replica& replica, const SelfCheck& check, MetricsWrit
   out->counter("quorate_snapshots_installed_total", "Snapshots that replaced the local state.",
                m.installed_snapshots);
   out->gauge("quorate_state_valid", "0 while clients are refused because the state is or may be wrong.",
-             replica.state_is_good());
+             replica.status.is_state_good());
   for (const auto& [name, verdict] : {std::pair{"agreed", Verdict::kAgreed},
                                       {"diverged", Verdict::kDiverged},
                                       {"unsettled", Verdict::kUnsettled}})
@@ -331,7 +332,7 @@ void NodeMonitor::share_metrics(std::function<void(MetricsWriter*)> host_metrics
 void NodeMonitor::write_metrics(MetricsWriter* out) {
   write_identity(replica_, out);
   replica_.env.metrics->rpc.write(out);
-  if (replica_.joining) return;
+  if (replica_.status.is_joining()) return;
   write_raft(replica_, out);
   write_store(replica_, context_, out);
   write_leases_and_watches(replica_, out);
@@ -347,7 +348,7 @@ void NodeMonitor::write_metrics(MetricsWriter* out) {
   out->gauge("quorate_root_password_unused", "1 if ETCD_ROOT_PASSWORD is set and authentication is disabled.",
              is_root_password_unused(replica_));
   context_.standby().write_metrics(out);
-  if (!replica_.halted()) replica_.store->refresh_engine_statistics();
+  if (!replica_.status.is_halted()) replica_.store->refresh_engine_statistics();
 }
 
 }  // namespace quorate::server

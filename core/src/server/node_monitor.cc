@@ -20,20 +20,20 @@ telemetry::NodeStatus NodeMonitor::status() const {
     for (const Alarms::Alarm& alarm : alarms)
       status.alarms.emplace_back(alarm.type == api::AlarmType::kCorrupt ? "CORRUPT" : "NOSPACE");
   for (const auto& [id, log] : replica_.membership.removed()) status.removed.push_back(id);
-  status.leader = replica_.joining ? 0 : replica_.raft->leader().value;
+  status.leader = replica_.status.is_joining() ? 0 : replica_.raft->leader().value;
   status.has_leader = status.leader != 0;
   status.auth_enabled = replica_.auth.enabled();
   status.is_learner = replica_.is_learner();
-  status.state_is_good = replica_.state_is_good();
+  status.state_is_good = replica_.status.is_state_good();
   return status;
 }
 
 void NodeMonitor::probe(Probe probe, ProbeDone done) {
-  if (replica_.halted()) return done(api::rpc_error(api::Error::kStopped).text);
+  if (replica_.status.is_halted()) return done(api::rpc_error(api::Error::kStopped).text);
   if (probe == Probe::kAlive) return done({});
-  if (replica_.joining) return done("etcdserver: this member is joining its cluster");
-  if (!replica_.pending_root_hash.empty()) return done(member_awaits_root().text);
-  if (!replica_.state_is_good()) return done(member_is_repairing().text);
+  if (replica_.status.is_joining()) return done("etcdserver: this member is joining its cluster");
+  if (replica_.status.is_root_setup_pending()) return done(member_awaits_root().text);
+  if (!replica_.status.is_state_good()) return done(member_is_repairing().text);
   if (const auto error = context_.admin().standby_error()) return done(error->text);
   // A member that fetches its first snapshot is alive: a restart would only begin the transfer again.
   if (probe == Probe::kSerializableRead)

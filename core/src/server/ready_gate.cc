@@ -22,7 +22,7 @@ void ReadyGate::catch_up() {
 
 void ReadyGate::first_read(uint64_t attempt) {
   replica_.reads->wait([this, attempt](const std::optional<api::RpcError>& error) {
-    if (replica_.halted() || attempt != attempts_) return;
+    if (replica_.status.is_halted() || attempt != attempts_) return;
     if (error) return first_read(attempt);
     replica_.tokens.confirm(replica_.env.now_ns());
     if (replica_.cluster->alone()) return on_caught_up();
@@ -30,7 +30,8 @@ void ReadyGate::first_read(uint64_t attempt) {
     replica_.apply_queue->when_applied(replica_.store->applied(), [this, attempt] {
       repair_.self_check().compare_now(replica_.store->applied(), replica_.store->state_hash(),
                                        replica_.env.now_ns(), [this, attempt] {
-                                         if (!replica_.halted() && attempt == attempts_) on_caught_up();
+                                         if (!replica_.status.is_halted() && attempt == attempts_)
+                                           on_caught_up();
                                        });
     });
   });
@@ -38,7 +39,7 @@ void ReadyGate::first_read(uint64_t attempt) {
 
 void ReadyGate::on_caught_up() {
   caught_up_ = true;
-  replica_.auth_replay_pending = false;
+  replica_.status.on_caught_up();
   context_.local_reads().allow(true);
   if (!root_setup_.is_pending()) admit_clients();
   replica_.env.runtime.executor->cancel(std::exchange(early_timer_, 0));
@@ -114,7 +115,7 @@ void ReadyGate::on_leading(const OpenResult& opened) {
 }
 
 void ReadyGate::tick() {
-  if (ready_ && caught_up_ && publishing_ == 0 && !replica_.halted()) publish_self();
+  if (ready_ && caught_up_ && publishing_ == 0 && !replica_.status.is_halted()) publish_self();
 }
 
 // Publishes this member's name and client URLs, unless the cluster has them.
@@ -136,13 +137,13 @@ void ReadyGate::publish_self() {
     publish_timer_ = replica_.env.runtime.executor->at(replica_.env.now_ns() + kPublishRetryNs, [this] {
       publish_timer_ = 0;
       --publishing_;
-      if (!replica_.halted()) publish_self();
+      if (!replica_.status.is_halted()) publish_self();
       maybe_ready();
     });
   };
   const auto error = replica_.proposals->propose(encode_entry(EntryKind::kPublish, encode_member(info)),
                                                  [this, done](Outcome& outcome) {
-                                                   if (!replica_.halted()) done(!outcome.error);
+                                                   if (!replica_.status.is_halted()) done(!outcome.error);
                                                  });
   if (error) done(false);
 }
@@ -176,7 +177,7 @@ void ReadyGate::drop_members(const OpenResult& opened) {
   const auto error = replica_.proposals->propose(
       encode_entry(EntryKind::kForgetMembers, encode_forgotten(opened.dropped_members, opened.shared_log)),
       [this](Outcome& outcome) {
-        if (replica_.halted()) return;
+        if (replica_.status.is_halted()) return;
         if (outcome.error) return hooks_.on_fatal(outcome.error->text);
         drop_index_ = replica_.store->applied();
       });

@@ -60,7 +60,8 @@ void StateRepair::close() {
 
 void StateRepair::on_proof(const mvcc::Proof& proof) {
   ++replica_.env.metrics->scrubbed_ranges;
-  if (contents_check_ && !replica_.cluster->alone() && !replica_.stopping) contents_check_->compare(proof);
+  if (contents_check_ && !replica_.cluster->alone() && !replica_.status.is_stopping())
+    contents_check_->compare(proof);
 }
 
 void StateRepair::on_synced(Index index) {
@@ -71,7 +72,8 @@ void StateRepair::on_synced(Index index) {
 
 // A power cut may have brought back quarantined files that an earlier run had deleted.
 void StateRepair::on_ready() {
-  if (!replay_until_ && !replica_.vote_guard->is_recovering() && replica_.state_is_good()) drop_damaged();
+  if (!replay_until_ && !replica_.vote_guard->is_recovering() && replica_.status.is_state_good())
+    drop_damaged();
 }
 
 void StateRepair::on_not_leader() {
@@ -80,7 +82,7 @@ void StateRepair::on_not_leader() {
 }
 
 bool StateRepair::on_request(peer::Request& request, peer::Answer& answer) {
-  const bool trusted = replica_.health != StateHealth::kRebuilding;
+  const bool trusted = !replica_.status.is_rebuilding();
   if (request.method == peer::kContentsMethod) {
     ContentsCheck::on_request(request, answer, [&](int64_t from, int64_t to) {
       return trusted ? replica_.store->proof(from, to) : std::nullopt;
@@ -98,7 +100,7 @@ bool StateRepair::on_request(peer::Request& request, peer::Answer& answer) {
 
 Snapshots::Hooks StateRepair::snapshot_hooks() {
   Snapshots::Hooks hooks;
-  hooks.store = [this] { return replica_.health == StateHealth::kGood ? replica_.store.get() : nullptr; };
+  hooks.store = [this] { return replica_.status.is_state_good() ? replica_.store.get() : nullptr; };
   hooks.base_members = [this] { return replica_.base_members; };
   hooks.offer = [this](MemberId member, const raft::SnapshotMeta& meta) { offer_snapshot(member, meta); };
   hooks.refuse = [this](MemberId member) {
@@ -167,11 +169,13 @@ void StateRepair::install(Received received) {
   if (!status.ok()) return hooks_.on_fatal(status.text());
   replica_.hub->replace_store(*replica_.store);
   self_check_->reset();
-  replica_.known_damage.clear();
+  replica_.status.end_deferred_repair();
   replica_.pipeline->install({received.meta, replica_.store_directory, received.members});
   ++replica_.env.metrics->installed_snapshots;
   hooks_.on_installed();
-  set_health(StateHealth::kGood, received.meta.index);
+  if (replica_.status.is_state_good()) return;
+  replica_.status.on_snapshot_installed();
+  announce_health(received.meta.index);
 }
 
 // From now on a start goes on from the new directory.
@@ -196,21 +200,24 @@ void StateRepair::drop_damaged() {
 void StateRepair::on_verdict(Verdict verdict, Index index) {
   switch (verdict) {
     case Verdict::kAgreed:
-      if (replica_.health == StateHealth::kUnsettled) set_health(StateHealth::kGood, index);
-      return;
+      if (replica_.status.health() != StateHealth::kUnsettled) return;
+      replica_.status.on_states_agree();
+      return announce_health(index);
     case Verdict::kUnsettled:
-      if (replica_.health == StateHealth::kGood) set_health(StateHealth::kUnsettled, index);
-      return;
+      if (!replica_.status.is_state_good()) return;
+      replica_.status.on_states_differ();
+      return announce_health(index);
     case Verdict::kDiverged:
       return rebuild("a majority of the members holds another state than this one", index);
   }
 }
 
 void StateRepair::rebuild(std::string_view why, Index index) {
-  if (replica_.health == StateHealth::kRebuilding || replica_.halted()) return;
+  if (replica_.status.is_rebuilding() || replica_.status.is_halted()) return;
   log_error(replica_.env.runtime.log, why);
   ++replica_.env.metrics->repairs;
-  set_health(StateHealth::kRebuilding, index);
+  replica_.status.begin_rebuild();
+  announce_health(index);
   replica_.raft->rebuild();
   ask_for_snapshot();
 }
@@ -221,7 +228,7 @@ void StateRepair::on_contradicted() {
       "the leader lacks entries that this member knows to be committed: acknowledged writes may be lost. "
       "Was the disk of another member rolled back, or were the others restored from a backup?";
   const bool told = std::exchange(contradicted_in_, replica_.raft->term()) == replica_.raft->term();
-  if (replica_.health != StateHealth::kRebuilding) return rebuild(kText, replica_.store->applied());
+  if (!replica_.status.is_rebuilding()) return rebuild(kText, replica_.store->applied());
   if (!told) log_error(replica_.env.runtime.log, kText);
 }
 
@@ -237,16 +244,16 @@ bool StateRepair::has_source() const {
 }
 
 void StateRepair::tick() {
-  if (!replica_.known_damage.empty() && has_source())
-    rebuild(std::exchange(replica_.known_damage, {}), replica_.store->applied());
+  if (!replica_.status.known_damage().empty() && has_source())
+    rebuild(replica_.status.end_deferred_repair(), replica_.store->applied());
 }
 
 // Until there is a source, only the reads of a damaged or missing record fail.
 void StateRepair::on_damage(const std::string& why) {
   ++replica_.env.metrics->damage_reports;
-  if (replica_.health == StateHealth::kRebuilding || has_source())
-    return rebuild(why, replica_.store->applied());
-  if (std::exchange(replica_.known_damage, why) == why) return;
+  if (replica_.status.is_rebuilding() || has_source()) return rebuild(why, replica_.store->applied());
+  if (replica_.status.known_damage() == why) return;
+  replica_.status.defer_repair(why);
   const std::string text =
       "the storage engine has lost data: " + why +
       "; there is no other member to recover from at present, so this one serves what is intact. If no other "
@@ -264,8 +271,8 @@ void StateRepair::on_other_contents(Verdict verdict, const mvcc::Proof& own) {
   log_error(replica_.env.runtime.log, text);
 }
 
-void StateRepair::set_health(StateHealth health, Index index) {
-  if (std::exchange(replica_.health, health) == health) return;
+void StateRepair::announce_health(Index index) {
+  const StateHealth health = replica_.status.health();
   const char* text = health == StateHealth::kGood ? "local state is valid again; serving clients"
                      : health == StateHealth::kUnsettled
                          ? "the members hold different states and no majority agrees; rejecting clients"
@@ -282,7 +289,7 @@ void StateRepair::ask_for_snapshot() {
   // It may have been stopped after the snapshot, and before it had everything.
   const bool lost_log = replica_.metadata.config == kRelearns &&
                         (replica_.raft->config().voters.empty() || replica_.vote_guard->has_lost_log());
-  if (replica_.halted() || (!replica_.raft->rebuilding() && !lost_log)) return;
+  if (replica_.status.is_halted() || (!replica_.raft->rebuilding() && !lost_log)) return;
   replica_.env.runtime.executor->cancel(timer_);
   const bool listens = replica_.vote_guard->awaits_peers();
   timer_ =

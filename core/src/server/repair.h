@@ -71,7 +71,7 @@ class StateRepair {
   bool has_source() const;
   void on_verdict(Verdict verdict, Index index);
   void on_other_contents(Verdict verdict, const mvcc::Proof& own);
-  void set_health(StateHealth health, Index index);
+  void announce_health(Index index);
   void ask_to_be_passed(raft::RaftLog::Position leaders);
 
   Replica& replica_;

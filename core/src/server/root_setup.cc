@@ -41,13 +41,13 @@ plugin::Status load_root_setup(Replica& replica) {
   if (!replica.env.options.root_password_hash.empty()) hash = replica.env.options.root_password_hash;
   if (hash.empty())
     return {plugin::Code::kCorruption, path + " is empty; set ETCD_ROOT_PASSWORD again for this start"};
-  replica.pending_root_hash = std::move(hash);
+  replica.status.begin_root_setup(std::move(hash));
   return {};
 }
 
 bool is_root_password_unused(const Replica& replica) {
-  return !replica.env.options.root_password_hash.empty() && replica.pending_root_hash.empty() &&
-         !replica.auth.enabled() && !replica.auth_replay_pending;
+  return !replica.env.options.root_password_hash.empty() && !replica.status.is_root_setup_pending() &&
+         !replica.auth.enabled() && !replica.status.is_auth_replay_pending();
 }
 
 void RootSetup::start() {
@@ -62,8 +62,8 @@ void RootSetup::start() {
 
 // All founders propose the same steps. Each step succeeds once, and the state says which is next.
 void RootSetup::step() {
-  if (replica_.halted()) return;
-  if (!hooks_.is_caught_up() || !replica_.state_is_good()) return step_later();
+  if (replica_.status.is_halted()) return;
+  if (!hooks_.is_caught_up() || !replica_.status.is_state_good()) return step_later();
   const std::optional<std::string> change = next_change();
   if (!change) return finish();
   auto error = admin_.require_protocol(peer::kAuthVersion, "users and roles");
@@ -80,7 +80,7 @@ void RootSetup::step() {
 
 void RootSetup::step_later() {
   constexpr uint64_t kPauseNs = 10'000'000;
-  if (replica_.halted()) return;
+  if (replica_.status.is_halted()) return;
   timer_ = replica_.env.runtime.executor->at(replica_.env.now_ns() + kPauseNs, [this] {
     timer_ = 0;
     step();
@@ -102,7 +102,7 @@ std::optional<std::string> RootSetup::next_change() const {
 
   if (root == nullptr) {
     std::string hash;
-    wire::append_base64(replica_.pending_root_hash, &hash);
+    wire::append_base64(replica_.status.pending_root_hash(), &hash);
     return encode_change(auth::Change::kUserAdd,
                          api::AuthUserAddRequest{.name = auth::kRoot, .hashedPassword = hash});
   }
@@ -115,7 +115,7 @@ std::optional<std::string> RootSetup::next_change() const {
 }
 
 void RootSetup::finish() {
-  replica_.pending_root_hash.clear();
+  replica_.status.end_root_setup();
   // If the file survives, the next start finds nothing left to do.
   replica_.env.runtime.executor->offload(
       Lane::kBulk,

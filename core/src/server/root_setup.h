@@ -17,7 +17,7 @@ class Admin;
 // Records the pending set-up of a member that is about to be founded, or drops a leftover one. Durable when
 // it returns.
 plugin::Status save_root_setup(const Replica& replica, bool is_founder);
-// Sets Replica::pending_root_hash.
+// Begins the set-up in the status, if the data directory has a pending one.
 plugin::Status load_root_setup(Replica& replica);
 
 // The member was given a root password, and its cluster is open all the same.
@@ -32,7 +32,7 @@ class RootSetup {
   RootSetup(Replica& replica, const Admin& admin, Hooks hooks)
       : replica_(replica), admin_(admin), hooks_(std::move(hooks)) {}
 
-  bool is_pending() const { return !replica_.pending_root_hash.empty(); }
+  bool is_pending() const { return replica_.status.is_root_setup_pending(); }
   // The member has caught up. Only the first call has an effect.
   void start();
   void close();

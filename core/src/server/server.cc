@@ -31,7 +31,7 @@ Pipeline::Events Server::pipeline_events() {
     replica_.cluster->on_role(role);
   };
   events.on_flushed = [this] {
-    if (!replica_.stopping) replica_.stamp->keep_young(replica_.raft->durable_index());
+    if (!replica_.status.is_stopping()) replica_.stamp->keep_young(replica_.raft->durable_index());
   };
   events.need_snapshot = [this](MemberId member, Index least) { replica_.snapshots->need(member, least); };
   events.snapshot_offer = [this](const raft::SnapshotOffer& offer) { replica_.snapshots->fetch(offer); };
@@ -78,7 +78,8 @@ mvcc::Store::Events Server::store_events() {
   // Not inside the read: who reads is still to be answered.
   events.on_damage = [this](const std::string& what) {
     replica_.env.runtime.executor->post([this, what] {
-      if (!replica_.halted()) repair_.on_damage(what + " (storage-" + replica_.env.options.engine_name + ")");
+      if (!replica_.status.is_halted())
+        repair_.on_damage(what + " (storage-" + replica_.env.options.engine_name + ")");
     });
   };
   events.on_parts_may_go_on = [this] { replica_.scheduler->schedule(); };
@@ -127,10 +128,10 @@ void Server::on_auth_changed() {
 
 // The host sends the clients to other members at once, and drains the node.
 void Server::on_removed() {
-  if (std::exchange(removed_, true) || replica_.stopping) return;
+  if (std::exchange(removed_, true) || replica_.status.is_stopping()) return;
   removed_ns_ = replica_.env.now_ns();
   replica_.env.runtime.executor->post([this] {
-    if (!replica_.stopping && events_.on_removed) events_.on_removed();
+    if (!replica_.status.is_stopping() && events_.on_removed) events_.on_removed();
   });
 }
 
@@ -159,7 +160,7 @@ void Server::housekeeping() {
   if (!replica_.cluster->alone()) {
     repair_.self_check().tick(now);
     replica_.stamp->allow();
-    if (!replica_.stopping) replica_.stamp->keep_young(replica_.raft->durable_index());
+    if (!replica_.status.is_stopping()) replica_.stamp->keep_young(replica_.raft->durable_index());
     replica_.retention->pin(replica_.snapshots->pinned());
   }
   housekeeping_timer_ = replica_.env.runtime.executor->at(now + kHousekeeping, [this] { housekeeping(); });
@@ -169,7 +170,7 @@ void Server::housekeeping() {
 void Server::permit_exit() const {
   std::atomic<uint64_t>* const until_ns = replica_.env.host.may_exit_until_ns;
   if (until_ns == nullptr) return;
-  if (replica_.stopping || replica_.cluster->alone())
+  if (replica_.status.is_stopping() || replica_.cluster->alone())
     *until_ns = UINT64_MAX;
   else
     *until_ns = replica_.member_health->others_can_serve() ? replica_.env.now_ns() + 2 * kHousekeeping : 0;
@@ -196,7 +197,7 @@ void Server::confirm_tokens() {
   const uint64_t now = replica_.env.now_ns();
   if (!gate_.caught_up() || confirming_tokens_) return;
   if (!replica_.auth.enabled() || replica_.cluster->alone()) return replica_.tokens.confirm(now);
-  if (!replica_.tokens.needs_confirmation(now) || replica_.halted()) return;
+  if (!replica_.tokens.needs_confirmation(now) || replica_.status.is_halted()) return;
   confirming_tokens_ = true;
   replica_.reads->wait([this, now](const std::optional<api::RpcError>& error) {
     confirming_tokens_ = false;
@@ -207,7 +208,7 @@ void Server::confirm_tokens() {
 // The entry carries this leader's time, so every member removes the same keys.
 void Server::sweep_v2_keys() {
   if (sweeping_v2_keys_ || replica_.v2.nodes() == 0 || !replica_.apply_queue->is_established_leader() ||
-      replica_.stopping)
+      replica_.status.is_stopping())
     return;
   const uint64_t now = replica_.env.runtime.executor->clock().unix_ns();
   if (!replica_.v2.has_expired(now)) return;
@@ -225,7 +226,8 @@ void Server::sweep_v2_keys() {
 }
 
 void Server::fatal(const std::string& why) {
-  if (std::exchange(replica_.failed, true)) return;
+  if (replica_.status.has_failed()) return;
+  replica_.status.fail();
   if (replica_.pipeline) replica_.pipeline->stop(api::rpc_error(api::Error::kStopped));
   if (events_.on_fatal) events_.on_fatal(why);
 }

@@ -37,7 +37,7 @@ class Server final : public Node {
   // ---- Node
   void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
                plugin::StreamReader** out) noexcept override {
-    if (replica_.joining) bootstrap_.on_call_while_joining(info);
+    if (replica_.status.is_joining()) bootstrap_.on_call_while_joining(info);
     context_.dispatcher().on_call(info, writer, out);
   }
   void begin() override;

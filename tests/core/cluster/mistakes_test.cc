@@ -286,7 +286,7 @@ TEST_F(MistakesTest, ARepairWaitsUntilALearnerWithTheDataIsPromoted) {
                                         api::MemberPromoteRequest{.ID = learner});
   ASSERT_TRUE(runs_until([&] { return server(0).env.metrics->installed_snapshots == 1; })) << rig.logs();
   EXPECT_EQ(get(0, "key"), "value") << last_text;
-  EXPECT_EQ(server(0).known_damage, "");
+  EXPECT_EQ(server(0).status.known_damage(), "");
 }
 
 TEST_F(MistakesTest, ADamagedSurvivorServesUntilTheOthersReturn) {

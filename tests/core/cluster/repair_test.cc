@@ -566,7 +566,7 @@ TEST_F(RepairTest, AMemberThatDivergedSaysSoAndComesBack) {
   ASSERT_TRUE(runs_until([&] { return health->messages.size() == 1; }));
   const Index last = server(one).store->applied();
   node(one).self_check().applied(last, server(one).store->state_hash() ^ 1);
-  ASSERT_TRUE(runs_until([&] { return !server(one).state_is_good(); })) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return !server(one).status.is_state_good(); })) << rig.logs();
   (void)get(one, "k1");
   EXPECT_EQ((api::RpcError{last_code, last_text}), server::member_is_repairing());
   auto status = ask<api::StatusResponse>(one, "/etcdserverpb.Maintenance/Status", api::StatusRequest{});
@@ -579,7 +579,7 @@ TEST_F(RepairTest, AMemberThatDivergedSaysSoAndComesBack) {
   EXPECT_EQ((api::RpcError{last_code, last_text}), server::member_is_repairing())
       << "it cannot do that, and must not say that it has (simulator, seed 1072850)";
   EXPECT_EQ(get(other, "k1"), "v") << "the majority serves on: " << last_text;
-  ASSERT_TRUE(runs_until([&] { return server(one).state_is_good(); }, 10 * kSecond)) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return server(one).status.is_state_good(); }, 10 * kSecond)) << rig.logs();
   EXPECT_EQ(get(one, "k1"), "v") << last_text;
   EXPECT_NE(rig.leader(), one);
   using Serving = api::HealthCheckResponse::ServingStatus;
@@ -608,11 +608,11 @@ TEST_F(RepairTest, ALeaderWithoutAStateGivesWayInTheEnd) {
                                        api::PutRequest{.key = "later", .value = large}, 10 * kSecond);
   ASSERT_TRUE(runs_until([&] { return server(one).raft->log().last().index > last; })) << write->text;
   node(one).self_check().applied(last, server(one).store->state_hash() ^ 1);
-  ASSERT_TRUE(runs_until([&] { return !server(one).state_is_good(); })) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return !server(one).status.is_state_good(); })) << rig.logs();
   rig.time.run_for(kSecond + kSecond / 2);
   ASSERT_EQ(rig.leader(), one) << "nobody has everything";
   speed(0);
-  EXPECT_TRUE(runs_until([&] { return server(one).state_is_good(); }, 10 * kSecond)) << rig.logs();
+  EXPECT_TRUE(runs_until([&] { return server(one).status.is_state_good(); }, 10 * kSecond)) << rig.logs();
   EXPECT_NE(rig.leader(), one);
 }
 
@@ -655,7 +655,7 @@ TEST_F(SwallowTest, WhatIsStillInMemoryIsWrittenAgain) {
   const size_t one = rig.leader();
   swallow(one);
   ASSERT_TRUE(runs_until([&] { return said(kMended); }, 10 * kSecond)) << rig.logs();
-  EXPECT_TRUE(server(one).state_is_good());
+  EXPECT_TRUE(server(one).status.is_state_good());
   EXPECT_EQ(rig.leader(), one) << "nobody has noticed";
   rig.time.run_for(kSecond);
   has_everything(one);
@@ -666,9 +666,9 @@ TEST_F(SwallowTest, TheOthersHaveTheRest) {
   start_all();
   const size_t one = rig.leader();
   swallow(one);
-  ASSERT_TRUE(server(one).state_is_good()) << "found before anybody looked";
-  ASSERT_TRUE(runs_until([&] { return !server(one).state_is_good(); }, 10 * kSecond)) << rig.logs();
-  ASSERT_TRUE(runs_until([&] { return server(one).state_is_good(); }, 10 * kSecond)) << rig.logs();
+  ASSERT_TRUE(server(one).status.is_state_good()) << "found before anybody looked";
+  ASSERT_TRUE(runs_until([&] { return !server(one).status.is_state_good(); }, 10 * kSecond)) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return server(one).status.is_state_good(); }, 10 * kSecond)) << rig.logs();
   has_everything(one);
 }
 

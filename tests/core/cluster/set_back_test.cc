@@ -202,7 +202,7 @@ TEST_P(LossTest, WhoHasWhatTheClusterLostSaysSoAndTakesItsState) {
   ASSERT_TRUE(put(one, "b", "1")) << last_text << rig.logs();
   rig.net.unblock_all();
   ASSERT_TRUE(!crashes || rig.start(leader).ok());
-  ASSERT_TRUE(runs_until([&] { return !server(leader).state_is_good(); })) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return !server(leader).status.is_state_good(); })) << rig.logs();
   EXPECT_NE(get(leader, "a", true), "lost");
   rig.time.run_for(5 * kSecond);
   EXPECT_EQ(get(leader, "a"), "1") << last_text << rig.logs();

@@ -27,9 +27,9 @@ class LeaseKeeperTest : public ComponentTest {
   bool is_revoking() const { return proposals.size() != 0; }
 
   LeaseKeeper keeper{
-      {executor, data->lessor, health, proposals, reads, queue, data->auth, data->standby, data->stopping,
+      {executor, data->lessor, health, proposals, reads, queue, data->auth, data->standby, data->status,
        *data->env.metrics, [this](const AskCall&, ReadBarriers::Done done) { done(denial); }},
-      {scheduler, log.get(), data->lessor, proposals, data->stopping, 0, 0, [] { return MaybeError(); }}};
+      {scheduler, log.get(), data->lessor, proposals, data->status, 0, 0, [] { return MaybeError(); }}};
 };
 
 TEST_F(LeaseKeeperTest, AnAbandonedLeaseIsRevokedOnce) {

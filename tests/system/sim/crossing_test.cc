@@ -189,7 +189,7 @@ class Crossing {
     for (Bystander& bystander : bystanders_) bystander.stop();
     const auto agree = [&] {
       for (size_t i = 0; i < s_.rig.size(); ++i) {
-        if (!s_.rig.member(i).ready || !s_.replica(i).state_is_good() ||
+        if (!s_.rig.member(i).ready || !s_.replica(i).status.is_state_good() ||
             s_.replica(i).store->engine_state() != mvcc::EngineState::kHealthy ||
             s_.replica(i).store->state_hash() != s_.replica(1).store->state_hash())
           return false;
@@ -211,7 +211,7 @@ class Crossing {
   void check_data() {
     const uint64_t repairs = s_.replica(Scene::kSick).env.metrics->repairs;
     s_.interrupt(Scene::kSick, true);
-    if (s_.problem.empty() && (repairs != 0 || !s_.replica(Scene::kSick).state_is_good()))
+    if (s_.problem.empty() && (repairs != 0 || !s_.replica(Scene::kSick).status.is_state_good()))
       s_.fail("the member's data is damaged");
   }
 

@@ -57,7 +57,7 @@ struct Scenario {
     if (how == 2) rig.stop(victim);
     const plugin::Status status = rig.start(victim);
     ASSERT_TRUE(status.ok()) << status.text() << rig.logs();
-    EXPECT_EQ(replica(victim).health, server::StateHealth::kGood) << rig.logs();
+    EXPECT_EQ(replica(victim).status.health(), server::StateHealth::kGood) << rig.logs();
     EXPECT_TRUE(store(victim).keys() == 0 || store(victim).keys() == kKeys) << store(victim).keys();
   }
 

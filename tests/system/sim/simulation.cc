@@ -239,7 +239,7 @@ class Simulation {
     std::string violation = wait("members differ in what they have applied", 10 * kSecond, [&] {
       for (size_t i = 0; i < rig_.size(); ++i) {
         // What an engine swallowed has been found by now, and is perhaps still being replaced.
-        if (!server(i).state_is_good()) return false;
+        if (!server(i).status.is_state_good()) return false;
         if (server(i).store->applied() != server(0).store->applied()) return false;
       }
       return true;

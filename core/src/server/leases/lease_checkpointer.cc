@@ -24,7 +24,7 @@ void LeaseCheckpointer::tick() {
 }
 
 bool LeaseCheckpointer::may_propose() {
-  if (parts_.interval_ns == 0 || !parts_.lessor.leading() || parts_.is_stopping ||
+  if (parts_.interval_ns == 0 || !parts_.lessor.leading() || parts_.status.is_stopping() ||
       parts_.scheduler.stop_error())
     return false;
   const auto error = parts_.check_versions();

@@ -11,6 +11,7 @@
 
 #include "lease/checkpoint.h"
 #include "lease/lessor.h"
+#include "server/member/member_status.h"
 #include "server/replication/pipeline/proposals.h"
 
 namespace quorate::server {
@@ -22,7 +23,7 @@ class LeaseCheckpointer {
     plugin::Log* log;
     const lease::Lessor& lessor;
     Proposals& proposals;
-    const bool& is_stopping;
+    const MemberStatus& status;
     uint64_t interval_ns;                        // 0: no checkpoints
     uint64_t started_ns;                         // of this member
     std::function<MaybeError()> check_versions;  // whether every member can apply a checkpoint

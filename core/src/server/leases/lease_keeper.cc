@@ -32,7 +32,7 @@ void LeaseKeeper::tick() {
 }
 
 void LeaseKeeper::revoke_expired() {
-  if (!parts_.apply_queue.is_established_leader() || parts_.is_stopping) return;
+  if (!parts_.apply_queue.is_established_leader() || parts_.status.is_stopping()) return;
   QUORATE_ASSERT(revokes_in_flight_ <= kMaxRevokesInFlight, "the revokes in flight are bounded");
   const std::string identity = auth::system_identity(parts_.auth);
   const size_t limit = std::min(kRevokesPerStep, kMaxRevokesInFlight - revokes_in_flight_);

@@ -15,6 +15,7 @@
 
 #include "auth/auth_store.h"
 #include "server/leases/lease_checkpointer.h"
+#include "server/member/member_status.h"
 #include "server/replication/pipeline/apply_queue.h"
 #include "server/state/standby_state.h"
 
@@ -33,7 +34,7 @@ class LeaseKeeper {
     const ApplyQueue& apply_queue;
     const auth::AuthStore& auth;
     const StandbyState& standby;
-    const bool& is_stopping;
+    const MemberStatus& status;
     telemetry::NodeMetrics& metrics;
     // Checks the caller of a renewal. It may complete before it returns.
     std::function<void(const AskCall&, ReadBarriers::Done)> authorize;

@@ -17,6 +17,7 @@
 #include "server/disk/data_dir.h"
 #include "server/disk/stamp.h"
 #include "server/member/member_env.h"
+#include "server/member/member_status.h"
 #include "server/replication/cluster.h"
 #include "server/replication/pipeline.h"
 #include "server/replication/slow_log.h"
@@ -28,18 +29,13 @@
 
 namespace quorate::server {
 
-enum class StateHealth : uint32_t {
-  kGood,
-  kUnsettled,   // members' states differ, and no majority is known to agree
-  kRebuilding,  // the local state is invalid; a snapshot will replace it
-};
-
 struct Replica {
   Replica(NodeEnvironment node_environment, NodeOptions node_options);
   Replica(const Replica&) = delete;
   Replica& operator=(const Replica&) = delete;
 
   MemberEnv env;
+  MemberStatus status;
 
   // ---- The replicated state. Installing a snapshot replaces `store` and `applier`: fetch them on each use.
   Membership membership;
@@ -76,15 +72,6 @@ struct Replica {
   std::unique_ptr<Stamp> stamp;
   std::unique_ptr<watch::Hub> hub;
 
-  StateHealth health = StateHealth::kGood;
-  std::string known_damage;  // what the engine has lost, while no other member can repair it
-  // The log holds changes of users and roles from before the start, and the member has not caught up.
-  bool auth_replay_pending = false;
-  std::string pending_root_hash;  // not empty: clients are refused, see RootSetup
-  bool joining = false;
-  bool stopping = false;
-  bool failed = false;
-
   // The oldest peer protocol whose members can apply this cluster's log.
   uint32_t required_protocol() const {
     if (standby.role != StandbyRole::kNone) return peer::kStandbyVersion;
@@ -92,8 +79,6 @@ struct Replica {
     if (v2.was_written()) return peer::kV2ApiVersion;
     return auth.revision() > 1 ? peer::kAuthVersion : peer::kOldestVersion;
   }
-  bool halted() const { return stopping || failed; }
-  bool state_is_good() const { return health == StateHealth::kGood; }
   bool is_learner() const;
   // Snapshots come from leaders, so such a member cannot get one.
   bool is_only_voter() const;

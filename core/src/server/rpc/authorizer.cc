@@ -98,7 +98,7 @@ bool Authorizer::is_still_allowed(const Call& call) const {
 // Whether authentication may have been enabled, or a permission revoked, in entries that are not applied
 // here.
 bool Authorizer::state_may_be_stale(const Call& call) const {
-  if (replica_.auth_replay_pending) return true;
+  if (replica_.status.is_auth_replay_pending()) return true;
   const std::string_view token = token_of(call);
   return !token.empty() && auth::index_of_token(token).value_or(Index()) > replica_.store->applied();
 }
@@ -107,7 +107,7 @@ bool Authorizer::has_other_leader() const { return replica_.raft->leader() && !r
 
 bool Authorizer::logs_in_locally() const {
   return replica_.member_health->facts().directory_is_lost && !has_other_leader() &&
-         !replica_.auth_replay_pending;
+         !replica_.status.is_auth_replay_pending();
 }
 
 void Authorizer::add_local_token(std::string_view token, Principal principal) {
@@ -224,7 +224,8 @@ void Authorizer::after_barrier(std::unique_ptr<Pending> pending, Denial otherwis
                                   otherwise = std::move(otherwise)](const ProxyableResult& result) mutable {
     if (pending->call->ended()) return;
     if (result.is_for_leader) return decide(std::move(pending));
-    if (result.error && (!otherwise || replica_.halted())) return pending->call->finish(*result.error);
+    if (result.error && (!otherwise || replica_.status.is_halted()))
+      return pending->call->finish(*result.error);
     // If the barrier failed, the earlier denial is found again and becomes final.
     pending->state_is_current = true;
     decide(std::move(pending));

@@ -103,8 +103,9 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
   constexpr uint64_t kMinTimeNs = 1000;
   if (info.deadline_ns != 0 && info.deadline_ns <= replica_.env.now_ns() + kMinTimeNs)
     return refuse(api::context_deadline_exceeded());
-  if (replica_.halted()) return refuse(api::rpc_error(api::Error::kStopped));
-  if (replica_.joining) return refuse({api::GrpcCode::kUnavailable, std::string(peer::kJoiningText)});
+  if (replica_.status.is_halted()) return refuse(api::rpc_error(api::Error::kStopped));
+  if (replica_.status.is_joining())
+    return refuse({api::GrpcCode::kUnavailable, std::string(peer::kJoiningText)});
 
   const std::string_view path = text_of(info.method);
   const bool from_peer = caller.origin == Caller::Origin::kPeer;
@@ -146,8 +147,8 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     if (replica_.cluster->lacks_leader() || (api::is_watch(method->id) && context_.router().lacks_source()))
       return api::rpc_error(api::Error::kNoLeader);
   }
-  if (!from_peer && !replica_.pending_root_hash.empty()) return member_awaits_root();
-  if (!from_peer && !replica_.state_is_good() && !served_with_invalid_state(method->id))
+  if (!from_peer && replica_.status.is_root_setup_pending()) return member_awaits_root();
+  if (!from_peer && !replica_.status.is_state_good() && !served_with_invalid_state(method->id))
     return member_is_repairing();
   if (replica_.standby.role == StandbyRole::kBroken && !served_by_broken_standby(method->id))
     return standby_is_broken(replica_.standby);
@@ -162,7 +163,7 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
 }
 
 void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
-  if (replica_.halted()) return call->finish(api::rpc_error(api::Error::kStopped));
+  if (replica_.status.is_halted()) return call->finish(api::rpc_error(api::Error::kStopped));
   call->set_auth_generation(replica_.auth.generation());
   const Handler handler = handlers_.unary(call->method_id());
   if (!context_.authorizer().applies_to(*call)) return serve(std::move(call), handler);
@@ -223,8 +224,8 @@ void Dispatcher::within_limits(plugin::Ref<Call> call, plugin::Buffer request, C
   auto admitted = [this, call, usage, request = std::move(request),
                    done = std::move(done)](const Authorizer::Denial& refusal) mutable {
     if (refusal || !usage->is_limited) return done(refusal);
-    if (replica_.halted()) return call->finish(api::rpc_error(api::Error::kStopped));
-    if (!replica_.state_is_good()) return call->finish(member_is_repairing());
+    if (replica_.status.is_halted()) return call->finish(api::rpc_error(api::Error::kStopped));
+    if (!replica_.status.is_state_good()) return call->finish(member_is_repairing());
     context_.authorizer().check_after_wait(*call, request, std::move(done));
   };
   context_.load().admit(std::move(call), usage, std::move(admitted));

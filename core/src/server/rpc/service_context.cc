@@ -81,7 +81,7 @@ std::optional<api::RpcError> Admin::directory_error() const {
 }
 
 bool Admin::is_only_copy_damaged() const {
-  return !replica_.known_damage.empty() && replica_.is_only_voter();
+  return !replica_.status.known_damage().empty() && replica_.is_only_voter();
 }
 
 std::vector<std::string> Admin::disk_errors() const {
@@ -92,8 +92,8 @@ std::vector<std::string> Admin::disk_errors() const {
   if (replica_.store->engine_state() == mvcc::EngineState::kRecovering)
     errors.push_back("the storage engine storage-" + replica_.env.options.engine_name +
                      " has failed and is being reopened; see the log");
-  if (!replica_.known_damage.empty())
-    errors.push_back("the storage engine has lost data: " + replica_.known_damage);
+  if (!replica_.status.known_damage().empty())
+    errors.push_back("the storage engine has lost data: " + replica_.status.known_damage());
   if (replica_.member_health->lacks_snapshot_space())
     errors.emplace_back("the disk has no room for the snapshot that this member needs");
   return errors;
@@ -144,8 +144,8 @@ void Admin::call_member(MemberId member, std::string_view method, plugin::Buffer
   peers->call(member, method, std::move(request), replica_.env.now_ns() + timeout_ns, std::move(done));
 }
 
-bool Admin::stopping() const { return replica_.stopping; }
-bool Admin::state_is_good() const { return replica_.state_is_good(); }
+bool Admin::stopping() const { return replica_.status.is_stopping(); }
+bool Admin::state_is_good() const { return replica_.status.is_state_good(); }
 std::optional<api::RpcError> Admin::standby_error() const {
   if (replica_.standby.role == StandbyRole::kBroken) return standby_is_broken(replica_.standby);
   if (!replica_.standby.follows() || replica_.env.can_reach_source()) return std::nullopt;
