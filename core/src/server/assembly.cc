@@ -28,8 +28,8 @@ void Server::assemble_pipeline() {
       LeaderClient::Parts{*r.env.runtime.executor, *r.raft, is_connected, call_member,
                           std::bind_front(&PeerService::answer_as_leader, &peer_service_)});
   r.member_health = std::make_unique<MemberHealth>(
-      MemberHealth::Parts{r.env.runtime.executor->clock(), r.env.options, *r.raft, r.membership, *r.wal,
-                          *r.appender, r.store, r.snapshots, is_connected, r.env.host.stuck_read_ns},
+      MemberHealth::Parts{r.env.runtime.executor->clock(), r.env.options, *r.raft, r.state, *r.wal,
+                          *r.appender, r.snapshots, is_connected, r.env.host.stuck_read_ns},
       DiskHealth(r.env.runtime.log, r.env.options.election_ms * 1'000'000, r.env.data_dir.wal_directory(),
                  r.env.options.data_directory));
   uint32_t first_request = 0;
@@ -44,20 +44,21 @@ void Server::assemble_pipeline() {
       .timeout_ns = r.env.request_timeout_ns(),
       .first_request = uint64_t{first_request} << 24,
       .authorize = [&r, authorize](const plugin::Buffer& entry) {
-        const std::optional<EntryView> view = r.auth.enabled() ? decode_entry(entry) : std::nullopt;
+        const std::optional<EntryView> view = r.state.auth.enabled() ? decode_entry(entry) : std::nullopt;
         return view ? authorize(*view) : std::nullopt;
       }});
   r.forwarded = std::make_unique<ForwardedProposals>(
       ForwardedProposals::Parts{*r.scheduler, *r.raft, *r.proposals, authorize});
   r.apply_queue = std::make_unique<ApplyQueue>(
       ApplyQueue::Parts{*r.scheduler, r.env.runtime.log, *r.raft, *r.member_health, *r.proposals, *r.reads,
-                        r.applier, r.store, r.env.slow_log, *r.env.metrics},
+                        r.state, r.env.slow_log, *r.env.metrics},
       apply_events());
   r.retention = std::make_unique<LogRetention>(
       r.env.runtime, *r.raft, *r.wal, r.env.options.budget.lagging_log(),
       LogRetention::Hooks{
-          .max_bytes = [&r] { return std::max(r.env.options.retained_log_bytes, r.store->logical_size()); },
-          .store_bytes = [&r] { return r.store->logical_size(); },
+          .max_bytes =
+              [&r] { return std::max(r.env.options.retained_log_bytes, r.state.store().logical_size()); },
+          .store_bytes = [&r] { return r.state.store().logical_size(); },
           .out_of_space = [&r] { return r.member_health->is_out_of_space(); },
           .on_fed = [&r] { r.scheduler->schedule(); }});
   r.pipeline = std::make_unique<Pipeline>(Pipeline::Parts{.runtime = r.env.runtime,
@@ -77,20 +78,21 @@ void Server::assemble_cluster() {
   Replica& r = replica_;
   // A copy of the log matters only if other members rely on what it acknowledged, and it is not known to be
   // lost.
-  const bool copy_matters = r.membership.members().size() > 1 && r.metadata.config != kRelearns;
+  const bool copy_matters = r.state.membership.members().size() > 1 && r.metadata.config != kRelearns;
   r.stamp = std::make_unique<Stamp>(r.env.runtime, r.env.data_dir.wal_directory(), copy_matters);
   r.vote_guard = std::make_unique<VoteGuard>(
       VoteGuard::Parts{.clock = r.env.runtime.executor->clock(),
                        .log = r.env.runtime.log,
                        .raft = *r.raft,
-                       .membership = r.membership,
+                       .membership = r.state.membership,
                        .leader = *r.leader_client,
                        .election_ns = r.env.options.election_ms * 1'000'000,
                        .log_is_copy = r.stamp->is_copy(),
                        .store_note = std::bind_front(&PeerService::store_note, &peer_service_)},
       r.metadata.config);
-  r.removal = std::make_unique<RemovalDetector>(RemovalDetector::Parts{
-      r.env.runtime.executor->clock(), r.env.runtime.log, *r.raft, r.membership, [this] { on_removed(); }});
+  r.removal = std::make_unique<RemovalDetector>(
+      RemovalDetector::Parts{r.env.runtime.executor->clock(), r.env.runtime.log, *r.raft, r.state.membership,
+                             [this] { on_removed(); }});
   Cluster::Hooks hooks = peer_service_.cluster_hooks();
   hooks.on_fatal = [this](const std::string& why) { fatal(why); };
   hooks.is_busy = [this] { return replica_.snapshots->pinned() != Index(UINT64_MAX) || standby_.is_busy(); };
@@ -107,7 +109,7 @@ void Server::assemble_cluster() {
                                                        .removal = *r.removal,
                                                        .pipeline = *r.pipeline,
                                                        .wal = *r.wal,
-                                                       .membership = r.membership,
+                                                       .membership = r.state.membership,
                                                        .options = r.env.options,
                                                        .metrics = *r.env.metrics,
                                                        .node_id = r.metadata.node_id,
@@ -118,7 +120,7 @@ void Server::assemble_cluster() {
 void Server::assemble_leases() {
   Replica& r = replica_;
   const auto authorize = [this](const AskCall& call, ReadBarriers::Done done) {
-    if (!replica_.auth.enabled()) return done(std::nullopt);
+    if (!replica_.state.auth.enabled()) return done(std::nullopt);
     const api::LeaseKeepAliveRequest request{.ID = static_cast<lease::LeaseId>(call.number)};
     check_caller(context_, call, api::MethodId::kLeaseKeepAlive, wire::encode_to_buffer(request),
                  std::move(done));
@@ -127,9 +129,9 @@ void Server::assemble_leases() {
     return context_.admin().require_protocol(peer::kLeaseCheckpointVersion, "lease checkpoints");
   };
   leases_ = std::make_unique<LeaseKeeper>(
-      LeaseKeeper::Parts{*r.env.runtime.executor, r.lessor, *r.member_health, *r.proposals, *r.reads,
-                         *r.apply_queue, r.auth, r.standby, r.status, *r.env.metrics, authorize},
-      LeaseCheckpointer::Parts{*r.scheduler, r.env.runtime.log, r.lessor, *r.proposals, r.status,
+      LeaseKeeper::Parts{*r.env.runtime.executor, r.state.lessor, *r.member_health, *r.proposals, *r.reads,
+                         *r.apply_queue, r.state.auth, r.state.standby, r.status, *r.env.metrics, authorize},
+      LeaseCheckpointer::Parts{*r.scheduler, r.env.runtime.log, r.state.lessor, *r.proposals, r.status,
                                r.env.options.lease_checkpoint_interval_ns, started_ns_, check_versions});
 }
 

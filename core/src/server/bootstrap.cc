@@ -52,7 +52,7 @@ Status Bootstrap::open() {
 // Computes the ids as etcd does and writes the first Base. From then on the data directory decides.
 Status Bootstrap::found_cluster() {
   const NodeOptions& options = replica_.env.options;
-  Membership& membership = replica_.membership;
+  Membership& membership = replica_.state.membership;
   std::vector<MemberId> ids;
   for (const auto& [name, urls] : options.initial_cluster) {
     MemberInfo info{.id = api::member_id(urls, options.cluster_token).value, .name = "", .peer_urls = urls};
@@ -71,8 +71,8 @@ Status Bootstrap::found_cluster() {
 }
 
 wal::Metadata Bootstrap::new_metadata() const {
-  wal::Metadata metadata{.cluster = ClusterId(replica_.membership.cluster_id),
-                         .member = MemberId(replica_.membership.self)};
+  wal::Metadata metadata{.cluster = ClusterId(replica_.state.membership.cluster_id),
+                         .member = MemberId(replica_.state.membership.self)};
   metadata.node_id.resize(16);
   replica_.env.runtime.random->fill(metadata.node_id.data(), metadata.node_id.size());
   return metadata;
@@ -99,8 +99,8 @@ void Bootstrap::join(UniqueFunction<void(const Status&)> done) {
   auto joined = [this, done = std::move(done)](Status status, Membership membership) mutable {
     if (replica_.status.is_halted()) return;
     if (status.ok()) {
-      replica_.membership = std::move(membership);
-      status = create_log({.members = encode_members(replica_.membership)}, new_metadata(), Term());
+      replica_.state.membership = std::move(membership);
+      status = create_log({.members = encode_members(replica_.state.membership)}, new_metadata(), Term());
     }
     done(status.ok() ? open_existing() : status);
   };
@@ -153,10 +153,10 @@ Status Bootstrap::open_store(const wal::Recovered& log, mvcc::Recovered* recover
   const NodeOptions& options = replica_.env.options;
   const std::string engine(DataDir::engine_of(log.base.directory));
   if (Status s = rules().check_engine(engine); !s.ok()) return s;
-  replica_.store_directory = log.base.directory;
+  std::unique_ptr<mvcc::Store>* const opened = replica_.state.prepare_store(log.base.directory);
   const auto open = [&](const std::string& path, const mvcc::StoreOptions& store) {
     return mvcc::Store::open(replica_.env.runtime, replica_.env.host.engine, path, options.engine_options,
-                             store, store_events_(), &replica_.store, recovered);
+                             store, store_events_(), opened, recovered);
   };
   mvcc::StoreOptions store = replica_.env.store_options();
   if (forces_) {  // the member is ready only when the engine has synced the removals
@@ -168,7 +168,7 @@ Status Bootstrap::open_store(const wal::Recovered& log, mvcc::Recovered* recover
 
 // Rebuilds the replicated state and the Raft core from what was recovered.
 Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) {
-  Membership& membership = replica_.membership;
+  Membership& membership = replica_.state.membership;
   membership = Membership();
   membership.cluster_id = log.metadata.cluster.value;
   membership.self = log.metadata.member.value;
@@ -179,8 +179,8 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   if (membership.members().size() != 1 && replica_.env.host.dialer == nullptr)
     return Status(Code::kUnsupported, "a cluster of several members needs a peer transport");
   replica_.metadata = log.metadata;
-  replica_.base_members = log.base.members;
-  if (Status s = replica_.restore_state(recovered); !s.ok()) return s;
+  replica_.wal->require_version(wal_version_for_state(recovered.meta));
+  if (Status s = replica_.state.load(log.base.members, recovered, replica_.env.now_ns()); !s.ok()) return s;
   replica_.wal->require_version(wal_version_for_entries(log.entries));
   if (forces_) {
     if (Status s = force_new_cluster(&log); !s.ok()) return s;
@@ -193,7 +193,7 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
 
 void Bootstrap::restore_raft(wal::Recovered log, const mvcc::Recovered& recovered) {
   const NodeOptions& options = replica_.env.options;
-  const Membership& membership = replica_.membership;
+  const Membership& membership = replica_.state.membership;
   const bool state_lost = replica_.status.is_rebuilding();
   raft::Options raft_options =
       raft::options_for_timers(Cluster::kTickMs, static_cast<uint32_t>(options.heartbeat_ms),
@@ -263,7 +263,7 @@ void Bootstrap::check_silence(UniqueFunction<void(const Status&)> done) {
 
 void Bootstrap::remember_force(const wal::Recovered& log) const {
   std::vector<uint64_t> ids;
-  for (const Membership& members : {membership_in(log), replica_.membership}) {
+  for (const Membership& members : {membership_in(log), replica_.state.membership}) {
     for (const auto& [id, info] : members.members()) ids.push_back(id);
   }
   // A full disk must not prevent the start.
@@ -276,7 +276,7 @@ void Bootstrap::remember_force(const wal::Recovered& log) const {
 // Continues as the only member. Membership changes that the engine does not hold yet are skipped; the first
 // entry that this member proposes as leader removes the others for good.
 Status Bootstrap::force_new_cluster(wal::Recovered* log) {
-  Membership& membership = replica_.membership;
+  Membership& membership = replica_.state.membership;
   if (Status s = OpenRules::check_force(*log, membership); !s.ok()) return s;
   remember_force(*log);
   MemberInfo self = *membership.find(membership.self);
@@ -300,10 +300,10 @@ Status Bootstrap::force_new_cluster(wal::Recovered* log) {
 }
 
 bool Bootstrap::warn_if_peer_urls_differ() const {
-  const MemberInfo* self = replica_.membership.find(replica_.membership.self);
+  const MemberInfo* self = replica_.state.membership.find(replica_.state.membership.self);
   const std::vector<std::string>& given = replica_.env.options.peer_urls;
   // A restart may leave the flag at its default.
-  if (self == nullptr || replica_.membership.members().size() < 2 || given.empty() ||
+  if (self == nullptr || replica_.state.membership.members().size() < 2 || given.empty() ||
       given.front() == "http://localhost:2380" || std::ranges::is_permutation(given, self->peer_urls))
     return false;
   std::string action =
@@ -326,7 +326,7 @@ void Bootstrap::warn_if_initial_cluster_differs() const {
   if (options.initial_cluster.size() < 2 || options.force_new_cluster) return;
   std::set<std::string> given, stored;
   for (const auto& [name, urls] : options.initial_cluster) given.insert(urls.begin(), urls.end());
-  for (const auto& [id, info] : replica_.membership.members())
+  for (const auto& [id, info] : replica_.state.membership.members())
     stored.insert(info.peer_urls.begin(), info.peer_urls.end());
   if (given == stored) return;
   log_warn(replica_.env.runtime.log,
@@ -384,15 +384,16 @@ Status Bootstrap::replace_state(const Status& why, const wal::Recovered& log, mv
   log_error(replica_.env.runtime.log,
             std::string(why.text()) + "; recovering the state from the other members");
   *recovered = {};
-  result_.damaged_store = replica_.store_directory;
+  result_.damaged_store = replica_.state.store_directory();
   const NodeOptions& options = replica_.env.options;
-  if (Status s = replica_.env.data_dir.new_engine_directory(options.engine_name, &replica_.store_directory);
-      !s.ok())
+  std::string directory;
+  if (Status s = replica_.env.data_dir.new_engine_directory(options.engine_name, &directory); !s.ok())
     return s;
   replica_.status.begin_rebuild();
   return mvcc::Store::open(replica_.env.runtime, replica_.env.host.engine,
-                           replica_.env.data_dir.path(replica_.store_directory), options.engine_options,
-                           replica_.env.store_options(), store_events_(), &replica_.store, recovered);
+                           replica_.env.data_dir.path(directory), options.engine_options,
+                           replica_.env.store_options(), store_events_(),
+                           replica_.state.prepare_store(directory), recovered);
 }
 
 // The log reaches back to the beginning, so it holds everything that the engine had.
@@ -412,7 +413,7 @@ Status Bootstrap::replay_log(const Status& why, const wal::Recovered& log, mvcc:
 LogNote Bootstrap::identity() const {
   LogNote note{replica_.metadata,
                replica_.raft->term(),
-               encode_members(replica_.membership),
+               encode_members(replica_.state.membership),
                replica_.env.options.wal_directory,
                started_as(replica_.env.options),
                replica_.env.options.data_directory};

@@ -29,7 +29,7 @@ Compactor::Hooks compactor_hooks(Replica& replica) {
     auto shared = std::make_shared<UniqueFunction<void(bool)>>(std::move(done));
     auto error = replica.proposals->propose(
         encode_entry(EntryKind::kCompaction, wire::encode_to_string(request),
-                     auth::system_identity(replica.auth)),
+                     auth::system_identity(replica.state.auth)),
         [shared](Outcome& outcome) {
           (*shared)(!outcome.error || *outcome.error == api::rpc_error(api::Error::kCompacted));
         });
@@ -37,11 +37,12 @@ Compactor::Hooks compactor_hooks(Replica& replica) {
   };
   const CompactionSamplesFile file(replica.env.runtime, replica.env.data_dir.member_directory(),
                                    replica.metadata.node_id);
-  return {
-      [&replica] { return replica.apply_queue->is_established_leader() && !replica.standby.is_standby(); },
-      [&replica] { return replica.store->revision(); }, compact,
-      std::bind_front(&CompactionSamplesFile::load, file),
-      std::bind_front(&CompactionSamplesFile::save, file)};
+  return {[&replica] {
+            return replica.apply_queue->is_established_leader() && !replica.state.standby.is_standby();
+          },
+          [&replica] { return replica.state.store().revision(); }, compact,
+          std::bind_front(&CompactionSamplesFile::load, file),
+          std::bind_front(&CompactionSamplesFile::save, file)};
 }
 
 }  // namespace
@@ -82,7 +83,7 @@ Server::~Server() {
   context_.lock_cleaner().close();
   standby_.close();
   context_.limits().drop_waiters();
-  if (replica_.store) mvcc::Store::retire(std::move(replica_.store))();
+  replica_.state.retire_store();
   context_.local_reads().drop_waiters();
   compactor_.reset();
   replica_.hub.reset();
@@ -104,7 +105,7 @@ Status Server::open() {
 Status Server::finish_open() {
   if (Status s = load_root_setup(replica_); !s.ok()) return s;
   // A member that has applied nothing may be about to get a standby's state from the leader.
-  if (Status s = replica_.store->applied() ? standby_.check_options() : Status(); !s.ok()) return s;
+  if (Status s = replica_.state.store().applied() ? standby_.check_options() : Status(); !s.ok()) return s;
   assemble();
   return {};
 }
@@ -120,7 +121,7 @@ void Server::assemble() {
                                .max_response_bytes = options.max_request_bytes + (512u << 10),
                                .held_recent_bytes = options.budget.held_events(),
                                .piecewise_responses = context_.limits().piecewise_responses};
-  replica_.hub = std::make_unique<watch::Hub>(runtime, *replica_.store, watch_options,
+  replica_.hub = std::make_unique<watch::Hub>(runtime, replica_.state.store(), watch_options,
                                               [this](wire::Writer& out, int64_t revision) {
                                                 context_.header().write(out, revision, context_.term());
                                               });
@@ -239,7 +240,7 @@ Status Server::close() {
   gate_.close();
   compactor_.reset();
   replica_.hub.reset();
-  Status status = replica_.store ? replica_.store->close() : Status();
+  Status status = replica_.state.has_store() ? replica_.state.store().close() : Status();
   repair_.close();
   replica_.snapshots.reset();
   replica_.wal.reset();

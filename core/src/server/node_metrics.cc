@@ -44,7 +44,7 @@ const telemetry::ByResult& applies(const NodeMetrics& metrics, EntryKind kind) {
 
 // These exist while the member joins, too.
 void write_identity(const Replica& replica, MetricsWriter* out) {
-  const Membership& membership = replica.membership;
+  const Membership& membership = replica.state.membership;
   const std::string self = api::to_hex(membership.self);
   out->gauge("etcd_server_version", "The etcd version whose API is served.", 1,
              {{"server_version", kEtcdVersion}});
@@ -67,7 +67,7 @@ void write_identity(const Replica& replica, MetricsWriter* out) {
                  (wait_ns + 999'999'999) / 1'000'000'000,
                  {{"member", api::to_hex(id.value)}, {"reason", LeaderPreference::name_of(obstacle)}});
   }
-  out->gauge("etcd_server_is_learner", "1 if this member is a learner.", replica.is_learner());
+  out->gauge("etcd_server_is_learner", "1 if this member is a learner.", replica.state.is_learner());
   size_t learners = 0;
   for (const auto& [id, member] : membership.members()) learners += member.is_learner ? 1 : 0;
   out->gauge("quorate_learners", "Members without a vote, started or not.", learners);
@@ -75,7 +75,7 @@ void write_identity(const Replica& replica, MetricsWriter* out) {
   for (const auto& [id, member] : membership.members())
     out->gauge("etcd_network_known_peers", "1 for each member.", 1,
                {{"Local", self}, {"Remote", api::to_hex(id)}});
-  for (const Alarms::Alarm& alarm : replica.alarms.get(api::AlarmType::kNone)) {
+  for (const Alarms::Alarm& alarm : replica.state.alarms.get(api::AlarmType::kNone)) {
     if (alarm.type != api::AlarmType::kCorrupt && alarm.type != api::AlarmType::kNoSpace) continue;
     out->gauge("etcd_debugging_server_alarms", "1 for each active alarm.", 1,
                {{"alarm_type", alarm.type == api::AlarmType::kCorrupt ? "CORRUPT" : "NOSPACE"},
@@ -90,7 +90,8 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
                m.late_heartbeats);
   out->gauge("etcd_server_proposals_committed_total", "The commit index.",
              replica.raft->commit_index().value);
-  out->gauge("etcd_server_proposals_applied_total", "The applied index.", replica.store->applied().value);
+  out->gauge("etcd_server_proposals_applied_total", "The applied index.",
+             replica.state.store().applied().value);
   out->gauge("etcd_server_proposals_pending", "Proposals that await their outcome.",
              replica.proposals->size());
   out->counter("etcd_server_proposals_failed_total", "Proposals refused, lost, timed out or cancelled.",
@@ -101,7 +102,8 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
                m.slow_read_indexes);
   out->counter("etcd_server_slow_apply_total", "Applies slower than --warning-apply-duration.",
                m.slow_applies);
-  out->gauge("etcd_debugging_auth_revision", "The revision of users and roles.", replica.auth.revision());
+  out->gauge("etcd_debugging_auth_revision", "The revision of users and roles.",
+             replica.state.auth.revision());
   out->gauge("quorate_raft_term", "The current term.", replica.raft->term().value);
   for (size_t kind = 0; kind < m.applied.size(); ++kind) {
     const std::string op = operation_name(kind);
@@ -126,7 +128,7 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
 
 void write_store(const Replica& replica, ServiceContext& context, MetricsWriter* out) {
   const StorageQuota& quota = context.storage_quota();
-  const mvcc::Store& store = *replica.store;
+  const mvcc::Store& store = replica.state.store();
   replica.env.metrics->store.write(out);
   out->counter("etcd_mvcc_txn_total", "Transactions applied from the log.",
                applies(*replica.env.metrics, EntryKind::kTxn).succeeded.count());
@@ -167,7 +169,7 @@ void write_leases_and_watches(const Replica& replica, MetricsWriter* out) {
   out->counter("etcd_debugging_server_lease_expired_total", "Leases expired as the leader.",
                m.expired_leases);
   out->histogram("etcd_debugging_lease_ttl_total", "Granted TTLs in seconds.", m.lease_ttl);
-  out->gauge("quorate_leases", "Leases that exist.", replica.lessor.size());
+  out->gauge("quorate_leases", "Leases that exist.", replica.state.lessor.size());
 
   const watch::Hub& hub = *replica.hub;
   const telemetry::RpcMetrics::Method& calls = m.rpc.of(api::MethodId::kWatch);
@@ -193,9 +195,9 @@ void write_peers(const Replica& replica, MetricsWriter* out) {
   for (const auto& [member, address] : peers->twins().copies())
     out->gauge("quorate_member_copy", "1 for each copy of a member that this one refuses.", 1,
                {{"member", api::to_hex(member.value)}, {"address", address}});
-  const std::string self = api::to_hex(replica.membership.self);
+  const std::string self = api::to_hex(replica.state.membership.self);
   const auto for_each = [&](const auto& visit) {
-    for (const auto& [id, member] : replica.membership.members())
+    for (const auto& [id, member] : replica.state.membership.members())
       if (const PeerMetrics* m = peers->metrics(MemberId(id))) visit(MemberId(id), api::to_hex(id), *m);
   };
   const auto counter = [&](std::string_view name, std::string_view help, std::string_view label,
@@ -336,7 +338,7 @@ void NodeMonitor::write_metrics(MetricsWriter* out) {
   write_raft(replica_, out);
   write_store(replica_, context_, out);
   write_leases_and_watches(replica_, out);
-  write_v2(replica_.v2, out);
+  write_v2(replica_.state.v2, out);
   write_peers(replica_, out);
   write_integrity(replica_, repair_.self_check(), out);
   write_waits(context_.limits(), replica_.env.now_ns(), out);
@@ -348,7 +350,7 @@ void NodeMonitor::write_metrics(MetricsWriter* out) {
   out->gauge("quorate_root_password_unused", "1 if ETCD_ROOT_PASSWORD is set and authentication is disabled.",
              is_root_password_unused(replica_));
   context_.standby().write_metrics(out);
-  if (!replica_.status.is_halted()) replica_.store->refresh_engine_statistics();
+  if (!replica_.status.is_halted()) replica_.state.store().refresh_engine_statistics();
 }
 
 }  // namespace quorate::server

@@ -12,18 +12,19 @@ using telemetry::Probe;
 
 telemetry::NodeStatus NodeMonitor::status() const {
   telemetry::NodeStatus status;
-  status.cluster_id = replica_.membership.cluster_id;
-  status.cluster_version = replica_.membership.cluster_version;
-  for (const auto& [id, member] : replica_.membership.members())
+  status.cluster_id = replica_.state.membership.cluster_id;
+  status.cluster_version = replica_.state.membership.cluster_version;
+  for (const auto& [id, member] : replica_.state.membership.members())
     status.members.push_back({id, member.name, member.peer_urls, member.client_urls, member.is_learner});
-  for (const auto& alarms : {replica_.alarms.get(api::AlarmType::kNone), context_.standby().source_alarms()})
+  for (const auto& alarms :
+       {replica_.state.alarms.get(api::AlarmType::kNone), context_.standby().source_alarms()})
     for (const Alarms::Alarm& alarm : alarms)
       status.alarms.emplace_back(alarm.type == api::AlarmType::kCorrupt ? "CORRUPT" : "NOSPACE");
-  for (const auto& [id, log] : replica_.membership.removed()) status.removed.push_back(id);
+  for (const auto& [id, log] : replica_.state.membership.removed()) status.removed.push_back(id);
   status.leader = replica_.status.is_joining() ? 0 : replica_.raft->leader().value;
   status.has_leader = status.leader != 0;
-  status.auth_enabled = replica_.auth.enabled();
-  status.is_learner = replica_.is_learner();
+  status.auth_enabled = replica_.state.auth.enabled();
+  status.is_learner = replica_.state.is_learner();
   status.state_is_good = replica_.status.is_state_good();
   return status;
 }

@@ -33,7 +33,7 @@ Cluster::Hooks PeerService::cluster_hooks() {
     return true;
   };
   hooks.versions = [this] {
-    return peer::Versions{replica_.required_protocol(), replica_.env.newest_protocol};
+    return peer::Versions{replica_.state.required_protocol(), replica_.env.newest_protocol};
   };
   hooks.on_contradicted = [this] { repair_.on_contradicted(); };
   hooks.on_leaderless = [this] {

@@ -24,11 +24,11 @@ void ReadyGate::first_read(uint64_t attempt) {
   replica_.reads->wait([this, attempt](const std::optional<api::RpcError>& error) {
     if (replica_.status.is_halted() || attempt != attempts_) return;
     if (error) return first_read(attempt);
-    replica_.tokens.confirm(replica_.env.now_ns());
+    replica_.state.tokens.confirm(replica_.env.now_ns());
     if (replica_.cluster->alone()) return on_caught_up();
     // The log may be of another history with the same terms and indexes. Equal state hashes rule that out.
-    replica_.apply_queue->when_applied(replica_.store->applied(), [this, attempt] {
-      repair_.self_check().compare_now(replica_.store->applied(), replica_.store->state_hash(),
+    replica_.apply_queue->when_applied(replica_.state.store().applied(), [this, attempt] {
+      repair_.self_check().compare_now(replica_.state.store().applied(), replica_.state.store().state_hash(),
                                        replica_.env.now_ns(), [this, attempt] {
                                          if (!replica_.status.is_halted() && attempt == attempts_)
                                            on_caught_up();
@@ -86,7 +86,7 @@ void ReadyGate::arm_early_timer() {
 // a leader it is unknown which of them are committed.
 bool ReadyGate::may_lack_writes() const {
   const raft::RaftLog& log = replica_.raft->log();
-  const Index applied = replica_.store->applied();
+  const Index applied = replica_.state.store().applied();
   if (applied < log.base().index) return true;
   for (Index i = applied + 1; i <= log.last().index; i = i + 1) {
     const raft::Entry& entry = log.at(i);
@@ -120,7 +120,7 @@ void ReadyGate::tick() {
 
 // Publishes this member's name and client URLs, unless the cluster has them.
 void ReadyGate::publish_self() {
-  const MemberInfo* known = replica_.membership.find(replica_.membership.self);
+  const MemberInfo* known = replica_.state.membership.find(replica_.state.membership.self);
   if (known == nullptr) return;  // removed, or not applied here yet
   MemberInfo info = *known;
   info.name = replica_.env.options.name;
@@ -149,7 +149,7 @@ void ReadyGate::publish_self() {
 }
 
 void ReadyGate::publish_version() {
-  if (replica_.membership.cluster_version == kEtcdMinorVersion) return;
+  if (replica_.state.membership.cluster_version == kEtcdMinorVersion) return;
   ++publishing_;
   const auto done = [this] {
     --publishing_;
@@ -164,7 +164,7 @@ void ReadyGate::publish_version() {
 // one acknowledged it, and so notice a disk that is rolled back to before this start although no client has
 // written since (promises.h). Nothing waits for it.
 void ReadyGate::mark_start() {
-  if (const MemberInfo* self = replica_.membership.find(replica_.membership.self))
+  if (const MemberInfo* self = replica_.state.membership.find(replica_.state.membership.self))
     (void)replica_.proposals->propose(encode_entry(EntryKind::kPublish, encode_member(*self)),
                                       [](Outcome&) {});
 }
@@ -179,7 +179,7 @@ void ReadyGate::drop_members(const OpenResult& opened) {
       [this](Outcome& outcome) {
         if (replica_.status.is_halted()) return;
         if (outcome.error) return hooks_.on_fatal(outcome.error->text);
-        drop_index_ = replica_.store->applied();
+        drop_index_ = replica_.state.store().applied();
       });
   if (error) hooks_.on_fatal(error->text);
 }

@@ -5,8 +5,8 @@
 #include "base/assert.h"
 #include "peer/methods.h"
 #include "server/disk/log_repair.h"
+#include "server/disk/rollback_guard.h"
 #include "server/rpc/dispatcher.h"
-#include "server/state/members_record.h"
 #include "telemetry/log.h"
 
 namespace quorate::server {
@@ -37,7 +37,7 @@ void StateRepair::assemble(Index replay_until, const std::string& damaged_store)
                            peer::Reply reply) {
     replica_.cluster->peers()->call(to, method, std::move(request), deadline_ns, std::move(reply));
   };
-  const MemberId self(replica_.membership.self);
+  const MemberId self(replica_.state.membership.self);
   self_check_ = std::make_unique<SelfCheck>(
       replica_.env.runtime, self,
       SelfCheck::Hooks{config, call, [this](Verdict verdict, Index index) { on_verdict(verdict, index); },
@@ -53,7 +53,7 @@ void StateRepair::assemble(Index replay_until, const std::string& damaged_store)
 
 void StateRepair::close() {
   replica_.env.runtime.executor->cancel(timer_);
-  for (Replaced& old : replaced_) {
+  for (ReplaceableState::Store& old : replaced_) {
     if (old.store) (void)old.store->close();  // its data is obsolete, and so are its errors
   }
 }
@@ -85,7 +85,7 @@ bool StateRepair::on_request(peer::Request& request, peer::Answer& answer) {
   const bool trusted = !replica_.status.is_rebuilding();
   if (request.method == peer::kContentsMethod) {
     ContentsCheck::on_request(request, answer, [&](int64_t from, int64_t to) {
-      return trusted ? replica_.store->proof(from, to) : std::nullopt;
+      return trusted ? replica_.state.store().proof(from, to) : std::nullopt;
     });
     return true;
   }
@@ -100,8 +100,8 @@ bool StateRepair::on_request(peer::Request& request, peer::Answer& answer) {
 
 Snapshots::Hooks StateRepair::snapshot_hooks() {
   Snapshots::Hooks hooks;
-  hooks.store = [this] { return replica_.status.is_state_good() ? replica_.store.get() : nullptr; };
-  hooks.base_members = [this] { return replica_.base_members; };
+  hooks.store = [this] { return replica_.status.is_state_good() ? &replica_.state.store() : nullptr; };
+  hooks.base_members = [this] { return replica_.state.base_members(); };
   hooks.offer = [this](MemberId member, const raft::SnapshotMeta& meta) { offer_snapshot(member, meta); };
   hooks.refuse = [this](MemberId member) {
     replica_.raft->report_snapshot(member, false);
@@ -157,20 +157,15 @@ void StateRepair::install(Received received) {
                     "etcdserver: the request was executed, but a snapshot replaced the data before the "
                     "response was sent"});
 
-  replaced_.push_back(
-      {std::move(replica_.store), std::exchange(replica_.store_directory, received.directory)});
-  replica_.store = std::move(received.store);
-  replica_.base_members = received.members;
-  replica_.membership.clear();
-
-  Status status = decode_members(received.members, &replica_.membership)
-                      ? replica_.restore_state(received.recovered)
-                      : Status(plugin::Code::kCorruption, "the members of a snapshot are malformed");
+  replica_.wal->require_version(wal_version_for_state(received.recovered.meta));
+  const Status status =
+      replica_.state.replace({std::move(received.store), received.directory}, received.members,
+                             received.recovered, replica_.env.now_ns(), &replaced_.emplace_back());
   if (!status.ok()) return hooks_.on_fatal(status.text());
-  replica_.hub->replace_store(*replica_.store);
+  replica_.hub->replace_store(replica_.state.store());
   self_check_->reset();
   replica_.status.end_deferred_repair();
-  replica_.pipeline->install({received.meta, replica_.store_directory, received.members});
+  replica_.pipeline->install({received.meta, replica_.state.store_directory(), received.members});
   ++replica_.env.metrics->installed_snapshots;
   hooks_.on_installed();
   if (replica_.status.is_state_good()) return;
@@ -181,7 +176,8 @@ void StateRepair::install(Received received) {
 // From now on a start goes on from the new directory.
 void StateRepair::on_base() {
   auto replaced = std::exchange(replaced_, {});
-  for (Replaced& old : replaced) replica_.snapshots->discard(std::move(old.store), std::move(old.directory));
+  for (ReplaceableState::Store& old : replaced)
+    replica_.snapshots->discard(std::move(old.store), std::move(old.directory));
   drop_damaged();
 }
 
@@ -228,7 +224,7 @@ void StateRepair::on_contradicted() {
       "the leader lacks entries that this member knows to be committed: acknowledged writes may be lost. "
       "Was the disk of another member rolled back, or were the others restored from a backup?";
   const bool told = std::exchange(contradicted_in_, replica_.raft->term()) == replica_.raft->term();
-  if (!replica_.status.is_rebuilding()) return rebuild(kText, replica_.store->applied());
+  if (!replica_.status.is_rebuilding()) return rebuild(kText, replica_.state.store().applied());
   if (!told) log_error(replica_.env.runtime.log, kText);
 }
 
@@ -236,8 +232,8 @@ void StateRepair::on_contradicted() {
 bool StateRepair::has_source() const {
   if (!replica_.cluster) return false;
   if (replica_.raft->leader() && !replica_.raft->is_leader()) return true;
-  for (const auto& [id, info] : replica_.membership.members()) {
-    if (id == replica_.membership.self || info.is_learner || info.name.empty()) continue;
+  for (const auto& [id, info] : replica_.state.membership.members()) {
+    if (id == replica_.state.membership.self || info.is_learner || info.name.empty()) continue;
     if (replica_.cluster->connected_since_ns(MemberId(id)) != 0) return true;
   }
   return false;
@@ -245,13 +241,13 @@ bool StateRepair::has_source() const {
 
 void StateRepair::tick() {
   if (!replica_.status.known_damage().empty() && has_source())
-    rebuild(replica_.status.end_deferred_repair(), replica_.store->applied());
+    rebuild(replica_.status.end_deferred_repair(), replica_.state.store().applied());
 }
 
 // Until there is a source, only the reads of a damaged or missing record fail.
 void StateRepair::on_damage(const std::string& why) {
   ++replica_.env.metrics->damage_reports;
-  if (replica_.status.is_rebuilding() || has_source()) return rebuild(why, replica_.store->applied());
+  if (replica_.status.is_rebuilding() || has_source()) return rebuild(why, replica_.state.store().applied());
   if (replica_.status.known_damage() == why) return;
   replica_.status.defer_repair(why);
   const std::string text =
@@ -306,7 +302,7 @@ void StateRepair::ask_for_snapshot() {
   const std::string log =
       lost_log ? std::string(kRelearns) + " " + std::to_string(replica_.raft->durable_index().value)
                : std::to_string(replica_.raft->log().base().index.value);
-  replica_.leader_client->ask({Question::kSnapshot, replica_.membership.self, log},
+  replica_.leader_client->ask({Question::kSnapshot, replica_.state.membership.self, log},
                               replica_.env.now_ns() + kAskAgain, true, [this](const LeaderAnswer& answer) {
                                 if (answer.kind != LeaderAnswer::Kind::kDone) return;
                                 const Term term(static_cast<uint64_t>(answer.number));
@@ -330,7 +326,8 @@ void StateRepair::ask_to_be_passed(raft::RaftLog::Position leaders) {
 // This member leads, and `member` has asked, and said from where on it has a log. Who has lost it is sent a
 // snapshot as soon as the core knows that what it once acknowledged is not there any more.
 void StateRepair::on_snapshot_request(MemberId member, std::string_view log) {
-  if (member == MemberId(replica_.membership.self) || !replica_.raft->config().is_member(member)) return;
+  if (member == MemberId(replica_.state.membership.self) || !replica_.raft->config().is_member(member))
+    return;
   const bool lost_log = log.starts_with(kRelearns);
   if (lost_log) log.remove_prefix(std::min(log.size(), kRelearns.size() + 1));
   Index known;

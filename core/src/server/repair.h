@@ -60,10 +60,6 @@ class StateRepair {
   bool on_request(peer::Request& request, peer::Answer& answer);
 
  private:
-  struct Replaced {  // by a snapshot whose Base is not durable yet
-    std::unique_ptr<mvcc::Store> store;
-    std::string directory;
-  };
   Snapshots::Hooks snapshot_hooks();
   void offer_snapshot(MemberId member, const raft::SnapshotMeta& meta);
   void install(Received received);
@@ -79,7 +75,7 @@ class StateRepair {
   const Hooks hooks_;
   std::unique_ptr<SelfCheck> self_check_;
   std::unique_ptr<ContentsCheck> contents_check_;
-  std::vector<Replaced> replaced_;
+  std::vector<ReplaceableState::Store> replaced_;  // by a snapshot whose Base is not durable yet
   Index replay_until_;                    // 0: the engine has synced all that was rebuilt from the log
   std::map<MemberId, uint64_t> helping_;  // members that asked for a snapshot, and when they last did
   TimerId timer_ = 0;

@@ -47,13 +47,13 @@ plugin::Status load_root_setup(Replica& replica) {
 
 bool is_root_password_unused(const Replica& replica) {
   return !replica.env.options.root_password_hash.empty() && !replica.status.is_root_setup_pending() &&
-         !replica.auth.enabled() && !replica.status.is_auth_replay_pending();
+         !replica.state.auth.enabled() && !replica.status.is_auth_replay_pending();
 }
 
 void RootSetup::start() {
   if (std::exchange(has_started_, true)) return;
   if (is_pending()) return step();
-  if (!replica_.env.options.root_password_hash.empty() && replica_.auth.enabled())
+  if (!replica_.env.options.root_password_hash.empty() && replica_.state.auth.enabled())
     log_info(replica_.env.runtime.log,
              "authentication is enabled; ETCD_ROOT_PASSWORD does not change the password of an existing "
              "cluster");
@@ -89,9 +89,9 @@ void RootSetup::step_later() {
 
 // None: the set-up is complete, or the cluster is not a new one.
 std::optional<std::string> RootSetup::next_change() const {
-  const auth::AuthStore& state = replica_.auth;
-  const bool is_empty = replica_.store->revision() == 1 && replica_.lessor.size() == 0 &&
-                        !replica_.v2.was_written() && replica_.standby.role == StandbyRole::kNone;
+  const auth::AuthStore& state = replica_.state.auth;
+  const bool is_empty = replica_.state.store().revision() == 1 && replica_.state.lessor.size() == 0 &&
+                        !replica_.state.v2.was_written() && replica_.state.standby.role == StandbyRole::kNone;
   if (state.enabled() || !is_empty) return std::nullopt;
   const auth::User* root = state.find_user(auth::kRoot);
   const bool has_role = state.roles().contains(auth::kRoot);
@@ -123,7 +123,7 @@ void RootSetup::finish() {
         (void)files->remove(path.c_str());
       },
       [] {});
-  if (replica_.auth.enabled())
+  if (replica_.state.auth.enabled())
     log_info(replica_.env.runtime.log, "the new cluster has the user root, and authentication is enabled");
   warn_if_open();
   hooks_.on_done();
@@ -134,7 +134,7 @@ void RootSetup::warn_if_open() const {
   log_warn(replica_.env.runtime.log,
            "authentication is off although ETCD_ROOT_PASSWORD is set, because that applies only to a new, "
            "empty cluster",
-           {{"action", replica_.standby.is_standby()
+           {{"action", replica_.state.standby.is_standby()
                            ? "enable authentication on the source, or unset the variable"
                            : "run `quoratectl user add root` and `quoratectl auth enable`, or unset the "
                              "variable"}});

@@ -2,6 +2,7 @@
 // lifecycle.cc.
 #include "server/server.h"
 
+#include "server/replication/single_member.h"
 #include "server/state/members_record.h"
 #include "telemetry/log.h"
 
@@ -47,19 +48,19 @@ ApplyQueue::Events Server::apply_events() {
     standby_.update();
   };
   events.on_state_lost = [this](const std::string& why) {
-    replica_.is_only_voter() ? fatal(why) : repair_.rebuild(why, replica_.store->applied());
+    is_only_voter(*replica_.raft) ? fatal(why) : repair_.rebuild(why, replica_.state.store().applied());
   };
   events.on_members_changed = [this] {
     on_members_changed();
     wal::Batch batch;
-    batch.members = encode_changed_members(replica_.membership, replica_.store->applied());
+    batch.members = encode_changed_members(replica_.state.membership, replica_.state.store().applied());
     replica_.wal->append(std::move(batch), [](const Status&, const wal::Appended&) {});
   };
   events.on_applied = [this](const raft::Entry& entry) {
-    if (replica_.auth.generation() != auth_generation_) on_auth_changed();
+    if (replica_.state.auth.generation() != auth_generation_) on_auth_changed();
     standby_.on_applied();
     if (!replica_.cluster->alone()) {
-      repair_.self_check().applied(entry.index, replica_.store->state_hash());
+      repair_.self_check().applied(entry.index, replica_.state.store().state_hash());
       if (gate_.caught_up()) context_.storage_quota().on_applied(entry);
     }
     replica_.pipeline->on_applied(entry.index);
@@ -107,11 +108,11 @@ void Server::wake_writers() {
 void Server::on_members_changed() {
   replica_.cluster->members_changed();
   bootstrap_.update_identity();
-  if (replica_.membership.removed().contains(replica_.membership.self)) on_removed();
+  if (replica_.state.membership.removed().contains(replica_.state.membership.self)) on_removed();
 }
 
 void Server::on_auth_changed() {
-  const auth::AuthStore& auth = replica_.auth;
+  const auth::AuthStore& auth = replica_.state.auth;
   const uint64_t since = std::exchange(auth_generation_, auth.generation());
   // A plugin may deny for any reason, such as a role that the caller has gained.
   const bool has_plugin = context_.auth_backend() != nullptr && context_.auth_backend()->authorizes();
@@ -196,28 +197,28 @@ void Server::end_stalled_calls() {
 void Server::confirm_tokens() {
   const uint64_t now = replica_.env.now_ns();
   if (!gate_.caught_up() || confirming_tokens_) return;
-  if (!replica_.auth.enabled() || replica_.cluster->alone()) return replica_.tokens.confirm(now);
-  if (!replica_.tokens.needs_confirmation(now) || replica_.status.is_halted()) return;
+  if (!replica_.state.auth.enabled() || replica_.cluster->alone()) return replica_.state.tokens.confirm(now);
+  if (!replica_.state.tokens.needs_confirmation(now) || replica_.status.is_halted()) return;
   confirming_tokens_ = true;
   replica_.reads->wait([this, now](const std::optional<api::RpcError>& error) {
     confirming_tokens_ = false;
-    if (!error) replica_.tokens.confirm(now);
+    if (!error) replica_.state.tokens.confirm(now);
   });
 }
 
 // The entry carries this leader's time, so every member removes the same keys.
 void Server::sweep_v2_keys() {
-  if (sweeping_v2_keys_ || replica_.v2.nodes() == 0 || !replica_.apply_queue->is_established_leader() ||
+  if (sweeping_v2_keys_ || replica_.state.v2.nodes() == 0 || !replica_.apply_queue->is_established_leader() ||
       replica_.status.is_stopping())
     return;
   const uint64_t now = replica_.env.runtime.executor->clock().unix_ns();
-  if (!replica_.v2.has_expired(now)) return;
+  if (!replica_.state.v2.has_expired(now)) return;
   sweeping_v2_keys_ = true;
   const auto error = replica_.proposals->propose(
       encode_entry(EntryKind::kV2Expire, std::to_string(now)),
       [this, now](Outcome& outcome) {
         sweeping_v2_keys_ = false;
-        if (outcome.error || !replica_.v2.has_expired(now)) return;
+        if (outcome.error || !replica_.state.v2.has_expired(now)) return;
         // One entry removes a limited number.
         replica_.env.runtime.executor->post(context_.scope().guard([this] { sweep_v2_keys(); }));
       },

@@ -43,8 +43,8 @@ class Server final : public Node {
   void begin() override;
   void drain(Task done) override;
   plugin::Status close() override;
-  uint64_t member_id() const override { return replica_.membership.self; }
-  uint64_t cluster_id() const override { return replica_.membership.cluster_id; }
+  uint64_t member_id() const override { return replica_.state.membership.self; }
+  uint64_t cluster_id() const override { return replica_.state.membership.cluster_id; }
   telemetry::Monitor& monitor() override { return monitor_; }
   void set_limits(CallerLimits limits) override {
     context_.quotas().set_quotas(std::exchange(limits.quotas, {}));

@@ -91,7 +91,8 @@ TEST_F(Tokens, ATokenThatExpiredWhileAMemberWasAwayDoesNotWorkThere) {
     } else {
       rig.member(away).machine->resume();
     }
-    ASSERT_TRUE(wait([&] { return replica(away).store->applied() == replica(member).store->applied(); }));
+    ASSERT_TRUE(wait(
+        [&] { return replica(away).state.store().applied() == replica(member).state.store().applied(); }));
     member = away;
     EXPECT_EQ(get(token, "a"), kBadToken) << restarts;
     EXPECT_EQ(get(login("root"), "a"), "") << restarts;
@@ -100,7 +101,7 @@ TEST_F(Tokens, ATokenThatExpiredWhileAMemberWasAwayDoesNotWorkThere) {
 
 // After a restore the auth revision is lower, and then takes the same values again.
 TEST_F(Tokens, APluginsTokenFromAnotherHistoryIsRefused) {
-  const auth::AuthStore& store = replica(member).auth;
+  const auth::AuthStore& store = replica(member).state.auth;
   const uint64_t password = store.find_user("root")->password_id;
   auto& tokens = rig.member(member).auth->tokens;
   tokens["current"] = {.name = "root", .auth_revision = store.revision(), .password_id = password};
@@ -116,7 +117,7 @@ TEST_F(Tokens, ALaggingFollowerAcceptsAPluginsTokenOfTheNewestRevision) {
   delay(follower);
   add_user("new");
   rig.member(follower).auth->tokens["signed"] = {.name = "root",
-                                                 .auth_revision = replica(member).auth.revision()};
+                                                 .auth_revision = replica(member).state.auth.revision()};
   member = follower;
   EXPECT_EQ(put("signed", "a"), "");
 }
@@ -224,8 +225,8 @@ TEST_F(Logins, AnImportedUserWithAVeryLongNameIsThatUser) {
   const std::string name(2 * auth::kMaxNameBytes, 'n');
   std::string_view role = "root";
   const std::string record = wire::encode_to_string(api::User{
-      .name = name, .password = replica(0).auth.find_user("app")->password_hash, .roles = {&role, 1}});
-  for (size_t i = 0; i < 3; ++i) ASSERT_TRUE(replica(i).auth.restore("auth/user/" + name, record));
+      .name = name, .password = replica(0).state.auth.find_user("app")->password_hash, .roles = {&role, 1}});
+  for (size_t i = 0; i < 3; ++i) ASSERT_TRUE(replica(i).state.auth.restore("auth/user/" + name, record));
   ASSERT_EQ(try_login(name, password_of("app")), "");
   EXPECT_EQ(put(token(), "a"), "");
 }

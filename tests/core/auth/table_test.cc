@@ -141,15 +141,15 @@ class Table : public AuthTest, public testing::WithParamInterface<Door> {
     } else {
       return;
     }
-    ASSERT_LT(replica(door).store->applied(), replica(leader).store->applied());
+    ASSERT_LT(replica(door).state.store().applied(), replica(leader).state.store().applied());
   }
 
   // Whatever a call can change.
   auto state() {
     const server::Replica& r = replica(leader);
-    return std::tuple(r.store->revision(), r.store->compacted(), r.lessor.size(), r.auth.generation(),
-                      r.membership.members().size(), r.alarms.get(api::AlarmType::kNone).size(),
-                      r.env.metrics->renewed_leases);
+    return std::tuple(r.state.store().revision(), r.state.store().compacted(), r.state.lessor.size(),
+                      r.state.auth.generation(), r.state.membership.members().size(),
+                      r.state.alarms.get(api::AlarmType::kNone).size(), r.env.metrics->renewed_leases);
   }
 
   // What the member refuses for every caller.

@@ -52,11 +52,11 @@ class CatchUpTest : public RigTest {
   }
   void expect_caught_up() {
     rig.member(learner).machine->resume();
-    const Index applied = server(leader).store->applied();
-    ASSERT_TRUE(runs_until([&] { return server(learner).store->applied() >= applied; }, 60 * kSecond))
+    const Index applied = server(leader).state.store().applied();
+    ASSERT_TRUE(runs_until([&] { return server(learner).state.store().applied() >= applied; }, 60 * kSecond))
         << rig.logs();
     rig.time.run_for(kSecond);
-    EXPECT_EQ(server(learner).store->state_hash(), server(leader).store->state_hash());
+    EXPECT_EQ(server(learner).state.store().state_hash(), server(leader).state.store().state_hash());
     expect_freed(kSecond);
   }
   void expect_freed(uint64_t within_ns) {
@@ -136,7 +136,7 @@ TEST_F(CatchUpTest, TheLogIsLimitedByTheSizeOfTheData) {
   size_t most = 0;
   for (int i = 0; i < 10; ++i) {
     write(10);
-    const api::CompactionRequest compact{.revision = server(leader).store->revision()};
+    const api::CompactionRequest compact{.revision = server(leader).state.store().revision()};
     (void)ask<api::CompactionResponse>(leader, "/etcdserverpb.KV/Compact", compact);
     rig.time.run_for(kSecond);
     most = std::max(most, retained().size());

@@ -212,11 +212,12 @@ TEST_F(NoRoomTest, TheLeaderIsAskedWhileASnapshotIsOnItsWay) {
   ASSERT_TRUE(runs_until([&] { return rig.member(fresh).joined(); })) << rig.logs();
   rig.time.run_for(kSecond);
   for (int i = 0; i < 3; ++i) {
-    ASSERT_LT(server(fresh).store->applied(), server(leader).store->applied()) << "too late";
+    ASSERT_LT(server(fresh).state.store().applied(), server(leader).state.store().applied()) << "too late";
     ASSERT_TRUE(put(fresh, "key", std::to_string(i))) << last_text << rig.logs();
     ASSERT_EQ(get(fresh, "key"), std::to_string(i)) << last_text;
   }
-  ASSERT_LT(server(fresh).store->applied(), server(leader).store->applied()) << "nothing was asked";
+  ASSERT_LT(server(fresh).state.store().applied(), server(leader).state.store().applied())
+      << "nothing was asked";
 }
 
 // One that comes new, or was away for long.
@@ -246,7 +247,7 @@ class NoRoomForASnapshotTest : public NoRoomTest {
     }
     return is_there();
   }
-  bool is_there() { return server(fresh).store->applied() == server(leader).store->applied(); }
+  bool is_there() { return server(fresh).state.store().applied() == server(leader).state.store().applied(); }
 
   size_t fresh = 0;
 };

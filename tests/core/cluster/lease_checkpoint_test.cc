@@ -17,10 +17,10 @@ class LeaseCheckpoints : public RigTest {
   }
   size_t leader() {
     EXPECT_TRUE(
-        runs_until([&] { return rig.leader() < rig.size() && server(rig.leader()).lessor.leading(); }));
+        runs_until([&] { return rig.leader() < rig.size() && server(rig.leader()).state.lessor.leading(); }));
     return rig.leader() % rig.size();
   }
-  lease::Lessor& lessor() { return server(leader()).lessor; }
+  lease::Lessor& lessor() { return server(leader()).state.lessor; }
 
   void grant(int64_t ttl) {
     leader();
@@ -65,7 +65,7 @@ class LeaseCheckpoints : public RigTest {
                   uint64_t limit_ns = 120 * kSecond) {
     const auto has_ended = [&] {
       const size_t i = rig.leader();
-      return i < rig.size() && server(i).lessor.leading() && !server(i).lessor.exists(kId);
+      return i < rig.size() && server(i).state.lessor.leading() && !server(i).state.lessor.exists(kId);
     };
     while (!runs_until(has_ended, pause_ns) && rig.time.now() < renewed_ns + limit_ns) disturb();
     return static_cast<double>(rig.time.now() - renewed_ns) / kSecond;
@@ -93,7 +93,7 @@ TEST_F(LeaseCheckpoints, WithoutThemElectionsKeepALeaseAliveAndTheFormatsStay) {
   start_all();
   grant(5);
   EXPECT_GE(lifetime_with_elections(20 * kSecond), 20);
-  EXPECT_EQ(server(0).required_protocol(), peer::kOldestVersion);
+  EXPECT_EQ(server(0).state.required_protocol(), peer::kOldestVersion);
   EXPECT_EQ(newest_segment_version(0), wal::kFormatVersion);
 }
 
@@ -123,15 +123,16 @@ TEST_F(LeaseCheckpoints, ARenewalOutlastsItsLeaderEvenOneWithoutTheGate) {
 TEST_F(LeaseCheckpoints, ARenewalIsNotAnsweredBeforeItsResetIsCommitted) {
   start_all();
   grant(30);
-  ASSERT_TRUE(runs_until([&] { return server(0).lessor.checkpoint(kId).has_value(); }));
+  ASSERT_TRUE(runs_until([&] { return server(0).state.lessor.checkpoint(kId).has_value(); }));
   rig.time.run_for(kSecond / 10);
   const size_t first = leader();
-  const Index before = server(first).store->applied();
+  const Index before = server(first).state.store().applied();
   ASSERT_EQ(renew(first), 30);
-  EXPECT_EQ(server(first).store->applied(), before + 1);
-  EXPECT_FALSE(server(first).lessor.checkpoint(kId));
+  EXPECT_EQ(server(first).state.store().applied(), before + 1);
+  EXPECT_FALSE(server(first).state.lessor.checkpoint(kId));
   ASSERT_EQ(renew(first), 30);
-  EXPECT_EQ(server(first).store->applied(), before + 1) << "without a checkpoint, a renewal needs no entry";
+  EXPECT_EQ(server(first).state.store().applied(), before + 1)
+      << "without a checkpoint, a renewal needs no entry";
 }
 
 TEST_F(LeaseCheckpoints, AStaleCheckpointShortensNeitherARenewedNorANewLease) {
@@ -169,9 +170,9 @@ TEST_F(LeaseCheckpoints, ReachAMemberInASnapshot) {
   rig.time.run_for(30 * kSecond);
   const size_t joiner = add(true, leader());
   ASSERT_TRUE(rig.start(joiner).ok());
-  ASSERT_TRUE(runs_until([&] { return server(joiner).lessor.exists(kId); }));
-  EXPECT_LT(server(joiner).lessor.checkpoint(kId).value().remaining_seconds, 40);
-  EXPECT_EQ(server(joiner).required_protocol(), peer::kLeaseCheckpointVersion);
+  ASSERT_TRUE(runs_until([&] { return server(joiner).state.lessor.exists(kId); }));
+  EXPECT_LT(server(joiner).state.lessor.checkpoint(kId).value().remaining_seconds, 40);
+  EXPECT_EQ(server(joiner).state.required_protocol(), peer::kLeaseCheckpointVersion);
   EXPECT_TRUE(runs_until([&] { return newest_segment_version(joiner) == wal::kLeaseCheckpointVersion; }));
 }
 
@@ -185,7 +186,7 @@ TEST_F(LeaseCheckpoints, ManyLeasesTakeSeveralEntries) {
         server::encode_entry(server::EntryKind::kLeaseGrant, grant), [](server::Outcome&) {},
         /*as_leader=*/true));
   }
-  ASSERT_TRUE(runs_until([&] { return server(0).lessor.size() == kLeases; }));
+  ASSERT_TRUE(runs_until([&] { return server(0).state.lessor.size() == kLeases; }));
   depose_leader();
   rig.time.run_for(kSecond / 2);
   std::map<uint64_t, size_t> by_entry;
@@ -209,7 +210,7 @@ TEST_F(LeaseCheckpoints, WaitUntilEveryMemberIsUpgraded) {
 
   rig.kill(2);
   ASSERT_TRUE(rig.start(2).ok());
-  ASSERT_TRUE(runs_until([&] { return server(2).lessor.checkpoints_used(); }));
+  ASSERT_TRUE(runs_until([&] { return server(2).state.lessor.checkpoints_used(); }));
   ASSERT_EQ(renew(leader()), 100);
   rig.kill(2);
   start_as_older_release();

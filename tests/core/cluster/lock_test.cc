@@ -38,7 +38,7 @@ class LockHolder : public RigTest, public testing::WithParamInterface<bool> {
     ASSERT_TRUE(rig.call(other, "/etcdserverpb.KV/DeleteRange", api::DeleteRangeRequest{.key = key})->ok());
     rig.time.run_for(kSecond / 5);
   }
-  bool exists(std::string_view key) { return static_cast<bool>(server(other).store->get(key)); }
+  bool exists(std::string_view key) { return static_cast<bool>(server(other).state.store().get(key)); }
   bool disappears(std::string_view key) {
     return runs_until([&] { return !exists(key); }, 60 * kSecond);
   }
@@ -97,11 +97,11 @@ TEST_P(LockHolder, AStopWithoutAQuorumIsBoundedAndLogged) {
 
 TEST_P(LockHolder, AStopRemovesAKeyWhoseWriteIsInFlight) {
   remove("m/1");
-  const int64_t before = server(other).store->revision();
+  const int64_t before = server(other).state.store().revision();
   const CallRef second = send(follower, 2);
   ASSERT_TRUE(runs_until([&] { return server(follower).proposals->size() != 0; }));
   ASSERT_TRUE(rig.stop(follower, kSecond));
-  EXPECT_TRUE(runs_until([&] { return server(other).store->revision() == before + 2; }));
+  EXPECT_TRUE(runs_until([&] { return server(other).state.store().revision() == before + 2; }));
   EXPECT_FALSE(second->ok());
   EXPECT_FALSE(exists("m/2"));
 }

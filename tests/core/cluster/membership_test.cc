@@ -30,7 +30,7 @@ TEST_F(MembershipTest, ALearnerJoinsIsPromotedAndTheLeaderLeaves) {
                                                   api::MemberPromoteRequest{.ID = added});
   ASSERT_EQ(last_code, GrpcCode::kOk) << last_text;
   EXPECT_EQ(promoted.members.size(), 4u);
-  ASSERT_TRUE(runs_until([&] { return !server(learner).is_learner(); }));
+  ASSERT_TRUE(runs_until([&] { return !server(learner).state.is_learner(); }));
   EXPECT_EQ(get(learner, "key"), "old");
 
   const size_t leader = rig.leader();
@@ -91,7 +91,8 @@ TEST_F(MembershipTest, NoFlippedBitTellsWhoJoinsThatItIsAnother) {
     ASSERT_TRUE(runs_until(knows, 6 * kSecond)) << "round " << round;
     ASSERT_EQ(member.fatal, "") << "round " << round;
     ASSERT_EQ(member.node->member_id(), added) << "round " << round;
-    ASSERT_EQ(server(fresh).membership.cluster_id, server(0).membership.cluster_id) << "round " << round;
+    ASSERT_EQ(server(fresh).state.membership.cluster_id, server(0).state.membership.cluster_id)
+        << "round " << round;
     rig.kill(fresh);
   }
 }

@@ -7,7 +7,7 @@ namespace {
 class MistakesTest : public RigTest {
  protected:
   bool logged(std::string_view text) const { return rig.logs().find(text) != std::string::npos; }
-  size_t members_at(size_t i) { return server(i).membership.members().size(); }
+  size_t members_at(size_t i) { return server(i).state.membership.members().size(); }
   void kill_all() {
     for (size_t i = 0; i < rig.size(); ++i) {
       if (rig.member(i).running()) rig.kill(i);
@@ -57,7 +57,7 @@ class MistakesTest : public RigTest {
   void leave_uncommitted(size_t peer, const std::string& method, const Request& request) {
     if (rig.leader() != 0) {
       (void)ask<api::MoveLeaderResponse>(peer, "/etcdserverpb.Maintenance/MoveLeader",
-                                         api::MoveLeaderRequest{.targetID = server(0).membership.self});
+                                         api::MoveLeaderRequest{.targetID = server(0).state.membership.self});
     }
     rig.time.run_for(8 * kSecond);
     ASSERT_EQ(rig.leader(), 0u);
@@ -199,7 +199,7 @@ TEST_F(MistakesTest, AnUnappliedThirdVoterPreventsASecondForce) {
 TEST_F(MistakesTest, ItsOwnUnappliedRemovalPreventsASecondForce) {
   const size_t peer = force_and_add_peer();
   ASSERT_NO_FATAL_FAILURE(leave_uncommitted(peer, "/etcdserverpb.Cluster/MemberRemove",
-                                            api::MemberRemoveRequest{.ID = server(0).membership.self}));
+                                            api::MemberRemoveRequest{.ID = server(0).state.membership.self}));
   expect_no_leader_despite_flag();
 }
 
@@ -277,7 +277,7 @@ TEST_F(MistakesTest, ARepairWaitsUntilALearnerWithTheDataIsPromoted) {
   start_single();
   join(true);
   const uint64_t learner = added;
-  server(0).store->report_damage("a bad block");
+  server(0).state.store().report_damage("a bad block");
   rig.time.run_for(10 * kSecond);
   ASSERT_EQ(get(0, "key"), "value") << last_text;
   add(false, 0);
@@ -294,7 +294,7 @@ TEST_F(MistakesTest, ADamagedSurvivorServesUntilTheOthersReturn) {
   ASSERT_TRUE(put(0, "key", "value"));
   for (const size_t i : {1, 2}) rig.kill(i);
   rig.time.run_for(10 * kSecond);
-  server(0).store->report_damage("a bad block");
+  server(0).state.store().report_damage("a bad block");
   rig.time.run_for(10 * kSecond);
   EXPECT_EQ(get(0, "key", true), "value") << last_text;
   for (const size_t i : {1, 2}) ASSERT_TRUE(rig.start(i).ok());

@@ -386,8 +386,8 @@ TEST_F(RepairTest, WhoLostItsLogVotesForNobodyFromTheFirstMoment) {
   rig.time.run_for(kSecond / 1000);  // less than a tick
   raft::RaftCore& core = *server(one).raft;
   MemberId other;
-  for (const auto& [id, info] : server(one).membership.members()) {
-    if (id != server(one).membership.self) other = MemberId(id);
+  for (const auto& [id, info] : server(one).state.membership.members()) {
+    if (id != server(one).state.membership.self) other = MemberId(id);
   }
   const Term next = core.term() + 1;
   core.step(other, raft::VoteRequest{next, Index(1000), core.term(), true});
@@ -564,8 +564,8 @@ TEST_F(RepairTest, AMemberThatDivergedSaysSoAndComesBack) {
   health->send(api::HealthCheckRequest{});
   health->half_close();
   ASSERT_TRUE(runs_until([&] { return health->messages.size() == 1; }));
-  const Index last = server(one).store->applied();
-  node(one).self_check().applied(last, server(one).store->state_hash() ^ 1);
+  const Index last = server(one).state.store().applied();
+  node(one).self_check().applied(last, server(one).state.store().state_hash() ^ 1);
   ASSERT_TRUE(runs_until([&] { return !server(one).status.is_state_good(); })) << rig.logs();
   (void)get(one, "k1");
   EXPECT_EQ((api::RpcError{last_code, last_text}), server::member_is_repairing());
@@ -597,7 +597,7 @@ TEST_F(RepairTest, ALeaderWithoutAStateGivesWayInTheEnd) {
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(put(0, "k" + std::to_string(i), "v"));
   const size_t one = rig.leader();
   rig.time.run_for(kSecond);
-  const Index last = server(one).store->applied();
+  const Index last = server(one).state.store().applied();
   auto speed = [&](uint64_t bytes_per_second) {
     for (size_t i = 0; i < 3; ++i)
       rig.net.direction(rig.member(one).name, rig.member(i).name).bytes_per_second = bytes_per_second;
@@ -607,7 +607,7 @@ TEST_F(RepairTest, ALeaderWithoutAStateGivesWayInTheEnd) {
   const auto write = rig.client().call(rig.member(one).client_url, "/etcdserverpb.KV/Put",
                                        api::PutRequest{.key = "later", .value = large}, 10 * kSecond);
   ASSERT_TRUE(runs_until([&] { return server(one).raft->log().last().index > last; })) << write->text;
-  node(one).self_check().applied(last, server(one).store->state_hash() ^ 1);
+  node(one).self_check().applied(last, server(one).state.store().state_hash() ^ 1);
   ASSERT_TRUE(runs_until([&] { return !server(one).status.is_state_good(); })) << rig.logs();
   rig.time.run_for(kSecond + kSecond / 2);
   ASSERT_EQ(rig.leader(), one) << "nobody has everything";

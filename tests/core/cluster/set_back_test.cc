@@ -54,7 +54,7 @@ TEST_F(SetBackTest, WhoIsRefusedDoesNotVoteYet) {
   rig.time.run_for(kSecond + kSecond / 20);
   raft::RaftCore& core = *server(leader).raft;
   const Term next = core.term() + 1;
-  core.step(MemberId(server(one).membership.self),
+  core.step(MemberId(server(one).state.membership.self),
             raft::VoteRequest{next, core.log().last().index, core.log().last().term, true});
   EXPECT_EQ(core.hard_state().vote, MemberId()) << rig.logs();
   EXPECT_EQ(get(one, "a"), "2") << last_text << rig.logs();

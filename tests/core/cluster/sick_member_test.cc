@@ -47,7 +47,7 @@ TEST_F(SickMember, ARenewalWaitsForNoUnrelatedEntry) {
   ASSERT_TRUE(put(follower, "other", "v"));
   EXPECT_EQ(renew(follower), 3);
   EXPECT_EQ(rig.leader(), leader);
-  EXPECT_LT(server(leader).store->applied(), server(follower).store->applied());
+  EXPECT_LT(server(leader).state.store().applied(), server(follower).state.store().applied());
 }
 
 TEST_F(SickMember, ARenewalSeesARevokeThatTheLeaderHasNotApplied) {
@@ -55,7 +55,7 @@ TEST_F(SickMember, ARenewalSeesARevokeThatTheLeaderHasNotApplied) {
   ask<api::LeaseRevokeResponse>(follower, "/etcdserverpb.Lease/LeaseRevoke",
                                 api::LeaseRevokeRequest{.ID = 7});
   ASSERT_EQ(last_code, api::GrpcCode::kOk);
-  ASSERT_TRUE(server(leader).lessor.exists(7));
+  ASSERT_TRUE(server(leader).state.lessor.exists(7));
   EXPECT_EQ(renew(leader), 0);
 }
 
@@ -204,7 +204,7 @@ TEST_F(SickMember, RepeatedStallsMoveTheLeaderEverMoreRarelyButAHungOneStillGoes
     write_for(8 * kSecond);
   }
   EXPECT_EQ(server(leader).raft->term().value, term.value + 3) << "after 0, 30 and 90 s";
-  EXPECT_FALSE(server(leader).lessor.exists(8));
+  EXPECT_FALSE(server(leader).state.lessor.exists(8));
   const size_t hung = rig.leader();
   rig.member(hung).machine->hold(Lane::kWal);
   ASSERT_TRUE(put((hung + 1) % 3, "key", "v"));

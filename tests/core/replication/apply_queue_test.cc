@@ -57,7 +57,7 @@ TEST_F(ApplyQueueTest, ASnapshotDropsTheBacklogAndFailsItsWaiters) {
   queue.on_snapshot(raft.term());
   apply();
   EXPECT_EQ(results, Results(2, text_of(api::Error::kTimeoutDueToLeaderFail)));
-  EXPECT_EQ(data->store->revision(), 1);
+  EXPECT_EQ(data->state.store().revision(), 1);
 }
 
 TEST_F(ApplyQueueTest, AChangeOfUsersThatWasOverwrittenIsNotAwaited) {

@@ -184,13 +184,13 @@ class ComponentTest : public testing::Test {
                          calls.push_back({lane, to, std::move(request), std::move(reply)});
                        },
                        [](const AskCall&, LeaderClient::Done done) { done({.number = 99}); }}};
-  MemberHealth health{{executor.clock(), data->env.options, raft, data->membership, *data->wal, appender,
-                       data->store, data->snapshots, [](MemberId) { return true; }},
+  MemberHealth health{{executor.clock(), data->env.options, raft, data->state, *data->wal, appender,
+                       data->snapshots, [](MemberId) { return true; }},
                       DiskHealth(log.get(), kSec, "wal", "engine")};
   Proposals proposals{{scheduler, raft, health, leader, 100'000, kTimeoutNs, 1000,
                        [this](const plugin::Buffer&) { return denial; }}};
-  ApplyQueue queue{{scheduler, log.get(), raft, health, proposals, reads, data->applier, data->store,
-                    data->env.slow_log, *data->env.metrics},
+  ApplyQueue queue{{scheduler, log.get(), raft, health, proposals, reads, data->state, data->env.slow_log,
+                    *data->env.metrics},
                    {[](std::span<const mvcc::Event>) {}, [] {}, [](const raft::Entry&) {}, [] {},
                     [](const std::string& why) { ADD_FAILURE() << why; }}};
 };

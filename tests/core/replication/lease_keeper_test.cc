@@ -13,7 +13,7 @@ class LeaseKeeperTest : public ComponentTest {
   void SetUp() override {
     lead();
     keeper.take_over();
-    data->lessor.grant(kLease, 5, executor.now());
+    data->state.lessor.grant(kLease, 5, executor.now());
     keeper.tick();
   }
   void run_for(uint64_t ns, bool hears_majority = true, uint64_t tick_ns = LeaseKeeper::kTickNs) {
@@ -27,9 +27,9 @@ class LeaseKeeperTest : public ComponentTest {
   bool is_revoking() const { return proposals.size() != 0; }
 
   LeaseKeeper keeper{
-      {executor, data->lessor, health, proposals, reads, queue, data->auth, data->standby, data->status,
-       *data->env.metrics, [this](const AskCall&, ReadBarriers::Done done) { done(denial); }},
-      {scheduler, log.get(), data->lessor, proposals, data->status, 0, 0, [] { return MaybeError(); }}};
+      {executor, data->state.lessor, health, proposals, reads, queue, data->state.auth, data->state.standby,
+       data->status, *data->env.metrics, [this](const AskCall&, ReadBarriers::Done done) { done(denial); }},
+      {scheduler, log.get(), data->state.lessor, proposals, data->status, 0, 0, [] { return MaybeError(); }}};
 };
 
 TEST_F(LeaseKeeperTest, AnAbandonedLeaseIsRevokedOnce) {
@@ -39,7 +39,7 @@ TEST_F(LeaseKeeperTest, AnAbandonedLeaseIsRevokedOnce) {
   EXPECT_EQ(proposals.size(), 1u);
   commit();
   apply();
-  EXPECT_FALSE(data->lessor.exists(kLease));
+  EXPECT_FALSE(data->state.lessor.exists(kLease));
 }
 
 TEST_F(LeaseKeeperTest, TimeWithoutAMajorityOrInAPauseDoesNotCount) {
@@ -78,15 +78,15 @@ TEST_F(LeaseKeeperTest, ADeposedLeaderNeitherRenewsNorRevokes) {
 }
 
 TEST_F(LeaseKeeperTest, TheRenewalOfACheckpointedLeaseWaitsForItsReset) {
-  ASSERT_TRUE(data->lessor.apply_checkpoint(*data->lessor.next_checkpoint(kLease, executor.now()), 1,
-                                            executor.now()));
+  ASSERT_TRUE(data->state.lessor.apply_checkpoint(*data->state.lessor.next_checkpoint(kLease, executor.now()),
+                                                  1, executor.now()));
   renew();
   confirm_reads();
   EXPECT_TRUE(results.empty());
   commit();
   apply();
   EXPECT_EQ(results, Results{"5"});
-  EXPECT_FALSE(data->lessor.checkpoint(kLease));
+  EXPECT_FALSE(data->state.lessor.checkpoint(kLease));
 }
 
 }  // namespace

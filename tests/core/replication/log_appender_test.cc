@@ -46,7 +46,7 @@ TEST_F(LogAppenderTest, NothingIsReleasedUntilASnapshotsBaseIsDurable) {
   replicate(put_entry("a"));
   const Index released = data->wal->released();
   ASSERT_TRUE(raft.install_snapshot({Index(50), raft.term(), raft.config()}));
-  appender.expect_base({Index(50), raft.term(), data->base_members, "next"});
+  appender.expect_base({Index(50), raft.term(), data->state.base_members(), "next"});
   appender.on_engine_synced(Index(50));
   EXPECT_EQ(data->wal->released(), released);
   drain();

@@ -103,7 +103,7 @@ TEST_F(ProposalsTest, AForwardedWriteThatIsDeniedBecomesARefusalInTheLog) {
   EXPECT_EQ(origin_of(raft.log().at(last()).data).member, other.value);
   commit();
   apply();
-  EXPECT_EQ(data->store->revision(), 1);
+  EXPECT_EQ(data->state.store().revision(), 1);
 }
 
 }  // namespace

@@ -12,7 +12,7 @@ class RemovalDetectorTest : public ComponentTest {
   }
   bool is_removed = false;
   RemovalDetector detector{
-      {executor.clock(), log.get(), raft, data->membership, [this] { is_removed = true; }}};
+      {executor.clock(), log.get(), raft, data->state.membership, [this] { is_removed = true; }}};
 };
 
 TEST_F(RemovalDetectorTest, AMajorityOfTheOthersIsBelieved) {

@@ -7,8 +7,8 @@ namespace {
 class VoteGuardTest : public ComponentTest {
  protected:
   void restart(bool is_copy = false) {
-    guard.emplace(VoteGuard::Parts{executor.clock(), log.get(), raft, data->membership, leader, kSec, is_copy,
-                                   [this](const std::string& text) { note = text; }},
+    guard.emplace(VoteGuard::Parts{executor.clock(), log.get(), raft, data->state.membership, leader, kSec,
+                                   is_copy, [this](const std::string& text) { note = text; }},
                   note);
     guard->start();
   }

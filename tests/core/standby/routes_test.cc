@@ -192,7 +192,7 @@ class Observer : TwoClusters {
     return static_cast<server::Server&>(*rig.member(member_).node).context();
   }
   bool proxies() { return replica(member_).member_health->must_proxy(); }
-  bool is_standby() { return replica(member_).standby.is_standby(); }
+  bool is_standby() { return replica(member_).state.standby.is_standby(); }
   bool has_forwarded() {
     telemetry::MetricsWriter page;
     context().standby().write_metrics(&page);
@@ -248,7 +248,7 @@ class Observer : TwoClusters {
   void recover() {
     rig.member(member_).files->clear_faults();
     EXPECT_TRUE(wait([&] { return !proxies(); }));
-    EXPECT_LT(replica(member_).store->revision(), proxied_revision_);
+    EXPECT_LT(replica(member_).state.store().revision(), proxied_revision_);
   }
 
   size_t member_ = 0;

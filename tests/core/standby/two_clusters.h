@@ -38,7 +38,7 @@ class TwoClusters {
   // Waits for one. `first`: kSource or kStandby.
   size_t leader(size_t first);
   size_t follower(size_t first) { return first + (leader(first) + 1) % 3; }
-  const server::StandbyState& state() { return replica(leader(kStandby)).standby; }
+  const server::StandbyState& state() { return replica(leader(kStandby)).state.standby; }
   bool wait(const std::function<bool()>& condition, uint64_t ns = 30 * kSecond) {
     return rig.time.run_until(condition, ns);
   }

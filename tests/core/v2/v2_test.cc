@@ -226,13 +226,13 @@ TEST_F(V2Cluster, AMemberWithOtherKeysIsRepaired) {
   settle();
   const size_t leader = rig.leader(), follower = (leader + 1) % 3;
   // Only this member's index moves, so its records of the next write differ.
-  (void)replica(follower).v2.apply({.action = Action::kSet, .path = "/stray"},
-                                   [](std::string_view, std::string_view) {});
+  (void)replica(follower).state.v2.apply({.action = Action::kSet, .path = "/stray"},
+                                         [](std::string_view, std::string_view) {});
   ASSERT_EQ(set(leader, "/a"), "");
   rig.time.run_for(30 * kSecondNs);
   EXPECT_EQ(replica(follower).env.metrics->repairs, 1u);
-  EXPECT_EQ(replica(follower).v2.nodes(), 1u);
-  EXPECT_EQ(replica(follower).v2.index(), replica(leader).v2.index());
+  EXPECT_EQ(replica(follower).state.v2.nodes(), 1u);
+  EXPECT_EQ(replica(follower).state.v2.index(), replica(leader).state.v2.index());
 }
 
 TEST_F(V2Cluster, AFollowerWithAFullDiskAsksTheLeader) {
@@ -246,7 +246,7 @@ TEST_F(V2Cluster, AFollowerWithAFullDiskAsksTheLeader) {
     rig.call(leader, "/etcdserverpb.KV/Put", api::PutRequest{.key = "big", .value = value});
   ASSERT_TRUE(replica(follower).member_health->must_proxy());
   EXPECT_EQ(set(follower, "/a"), "");
-  EXPECT_EQ(replica(leader).v2.nodes(), 1u);
+  EXPECT_EQ(replica(leader).state.v2.nodes(), 1u);
 }
 
 // As if the member that admitted the request had not known of the directory, or of the user's roles.
@@ -270,7 +270,7 @@ TEST_F(V2Cluster, AWriteIsAuthorizedAgainWhenItIsApplied) {
   EXPECT_EQ(propose(Action::kUpdate, "/dir/own"), "");
   EXPECT_EQ(propose(Action::kSet, "/dir/other"), kDenied);
   EXPECT_EQ(propose(Action::kUpdate, "/dir"), kDenied);
-  EXPECT_EQ(replica(rig.leader()).v2.index(), v2::Store::kInitialIndex + 2);
+  EXPECT_EQ(replica(rig.leader()).state.v2.index(), v2::Store::kInitialIndex + 2);
 }
 
 // ---- Real members

@@ -138,7 +138,8 @@ class AuthTest : public testing::Test {
   // The member catches up, and then hears nothing from the leader for less than an election timeout.
   void delay(size_t i) {
     member = rig.leader();
-    EXPECT_TRUE(wait([&] { return replica(i).store->applied() == replica(member).store->applied(); }));
+    EXPECT_TRUE(
+        wait([&] { return replica(i).state.store().applied() == replica(member).state.store().applied(); }));
     const std::string from = rig.member(member).name, to = rig.member(i).name;
     rig.net.block(from, to);
     rig.client_machine().at(rig.client_machine().clock().monotonic_ns() + kSecond / 4,

@@ -47,8 +47,8 @@ class Scenario {
     while (problem_.empty() && rig_.time.now() < expiry_ns + hiccups_ns_ + 2 * kSecond)
       rig_.time.run_for(100 * kMs);
     const server::Replica& leader = replica(rig_.leader() % rig_.size());
-    if (leader.lessor.exists(kAbandoned)) fail("the abandoned lease lives");
-    if (!leader.lessor.exists(kRenewed)) fail("the renewed lease has ended");
+    if (leader.state.lessor.exists(kAbandoned)) fail("the abandoned lease lives");
+    if (!leader.state.lessor.exists(kRenewed)) fail("the renewed lease has ended");
     is_over_ = true;
     finish_calls();
     for (size_t i = 0; i < rig_.size(); ++i) {
@@ -148,7 +148,7 @@ class Scenario {
     const api::WatchCreateRequest create{
         .key = "cold/",
         .range_end = "m",
-        .start_revision = from != 0 ? from : replica(member).store->revision() + 1};
+        .start_revision = from != 0 ? from : replica(member).state.store().revision() + 1};
     api::WatchRequest request;
     request.set_create_request(&create);
     stream->send(request);

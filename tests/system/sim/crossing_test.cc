@@ -190,8 +190,8 @@ class Crossing {
     const auto agree = [&] {
       for (size_t i = 0; i < s_.rig.size(); ++i) {
         if (!s_.rig.member(i).ready || !s_.replica(i).status.is_state_good() ||
-            s_.replica(i).store->engine_state() != mvcc::EngineState::kHealthy ||
-            s_.replica(i).store->state_hash() != s_.replica(1).store->state_hash())
+            s_.replica(i).state.store().engine_state() != mvcc::EngineState::kHealthy ||
+            s_.replica(i).state.store().state_hash() != s_.replica(1).state.store().state_hash())
           return false;
       }
       return std::ranges::all_of(bystanders_, &Bystander::is_idle);

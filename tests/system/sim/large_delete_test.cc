@@ -25,7 +25,7 @@ struct Scenario {
   ~Scenario() { sites.end(); }
 
   server::Replica& replica(size_t i) { return static_cast<server::Server&>(*rig.member(i).node).replica(); }
-  mvcc::Store& store(size_t i) { return *replica(i).store; }
+  mvcc::Store& store(size_t i) { return replica(i).state.store(); }
 
   // All keys come in one revision, so that every revision has all of them or none.
   void fill() {

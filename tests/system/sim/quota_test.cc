@@ -55,8 +55,8 @@ struct Scenario {
       const std::string end = choice < 83 ? "" : draw_key();
       rig.client().call(url, "/etcdserverpb.KV/DeleteRange", api::DeleteRangeRequest{key, end}, kSecond);
     } else if (choice < 91) {
-      rig.client().call(url, "/etcdserverpb.KV/Compact", api::CompactionRequest{replica(i).store->revision()},
-                        kSecond);
+      rig.client().call(url, "/etcdserverpb.KV/Compact",
+                        api::CompactionRequest{replica(i).state.store().revision()}, kSecond);
     } else if (choice < 97) {
       reload();
     } else if (down == SIZE_MAX) {

@@ -34,15 +34,15 @@ constexpr Resource kResources[] = {
      [](ClusterRig::Member& m, const Load&) { return server_of(m).hub->unsynced(); }, 100, 0},
     {"running reads",
      [](ClusterRig::Member& m, const Load&) {
-       return static_cast<mvcc::StoreImpl&>(*server_of(m).store).parts().pins.count();
+       return static_cast<mvcc::StoreImpl&>(server_of(m).state.store()).parts().pins.count();
      },
      1'000, 0},
     {"bytes that the engine has not synced",
-     [](ClusterRig::Member& m, const Load&) { return server_of(m).store->retained_bytes(); }, 8192 * kKiB,
-     64 * kKiB},
+     [](ClusterRig::Member& m, const Load&) { return server_of(m).state.store().retained_bytes(); },
+     8192 * kKiB, 64 * kKiB},
     {"bytes of the cache over its budget",
      [](ClusterRig::Member& m, const Load&) {
-       const uint64_t bytes = server_of(m).store->cache_bytes();
+       const uint64_t bytes = server_of(m).state.store().cache_bytes();
        return bytes - std::min(bytes, m.options.cache_bytes);
      },
      0, 0},

@@ -49,13 +49,13 @@ void Revocation::count_down(int steps) {
   test::ClusterRig::Member& member = rig_->member(member_);
   if (!member.joined()) return;
   server::Replica& replica = static_cast<server::Server&>(*member.node).replica();
-  if (!replica.auth.enabled()) return;
+  if (!replica.state.auth.enabled()) return;
   if (steps != 0) {
     member.machine->at(replica.env.now_ns() + 100 * kMillisecond,
                        scope_.guard([this, steps] { count_down(steps - 1); }));
     return;
   }
-  last_allowed_ = replica.store->revision();
+  last_allowed_ = replica.state.store().revision();
   ++(*counts_)[replica.member_health->must_proxy() ? "auth: token revoked at a member that proxies"
                                                    : "auth: token revoked"];
 }

@@ -46,7 +46,7 @@ class Scenario {
 
  private:
   server::Replica& replica(size_t i) { return static_cast<server::Server&>(*rig_.member(i).node).replica(); }
-  int64_t revision() { return replica(0).store->revision(); }
+  int64_t revision() { return replica(0).state.store().revision(); }
   uint64_t sent_events() { return replica(0).hub->sent_events(); }
   // Returns the header's revision.
   template <typename Request>

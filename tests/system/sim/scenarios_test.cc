@@ -181,7 +181,7 @@ class Scenario {
       found[kv.key] = kv.mod_revision;
     }
     for (const auto& [key, revision] : acknowledged_) ASSERT_EQ(found[key], revision) << key;
-    EXPECT_EQ(replica(member).store->state_hash(), replica(rig_.leader()).store->state_hash());
+    EXPECT_EQ(replica(member).state.store().state_hash(), replica(rig_.leader()).state.store().state_hash());
   }
 
   test::Dice dice_;

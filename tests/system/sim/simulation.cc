@@ -240,7 +240,7 @@ class Simulation {
       for (size_t i = 0; i < rig_.size(); ++i) {
         // What an engine swallowed has been found by now, and is perhaps still being replaced.
         if (!server(i).status.is_state_good()) return false;
-        if (server(i).store->applied() != server(0).store->applied()) return false;
+        if (server(i).state.store().applied() != server(0).state.store().applied()) return false;
       }
       return true;
     });
@@ -305,7 +305,7 @@ class Simulation {
       std::string found = raft::check_delta(w.before, core);
       if (found.empty() && !same) found = invariants_.observe(core);
       if (found.empty())
-        found = consensus_.observe(i, {m.starts, m.files.get(), damaged()}, core, server(i).membership);
+        found = consensus_.observe(i, {m.starts, m.files.get(), damaged()}, core, server(i).state.membership);
       if (found.empty() && core.rebuilding() && !data_may_be_lost())
         found = "does not trust its own state, and nothing has damaged it";
       if (found.empty()) found = same_state(i, &w);
@@ -331,7 +331,7 @@ class Simulation {
   std::string same_state(size_t i, Watched* w) {
     // What an engine swallowed, or hid when it was opened, is missing; the members find out by themselves.
     if (rig_.member(i).lies.told != 0) return "";
-    const mvcc::Store& store = *server(i).store;
+    const mvcc::Store& store = server(i).state.store();
     const std::pair now(store.applied().value, store.state_hash());
     if (now == std::exchange(w->state, now)) return "";
     auto [at, fresh] = hashes_.try_emplace(now.first, now.second, i);
@@ -385,7 +385,7 @@ class Simulation {
     add("durable", core.durable_index().value);
     add("commit", core.commit_index().value);
     add("applied", core.applied_index().value);
-    add("revision", static_cast<uint64_t>(server(i).store->revision()));
+    add("revision", static_cast<uint64_t>(server(i).state.store().revision()));
     add("voters", core.config().voters.size());
     add("ready", m.ready);
     add("elections", c.elections_started);

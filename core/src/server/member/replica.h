@@ -23,6 +23,7 @@
 #include "server/replication/slow_log.h"
 #include "server/replication/snapshots.h"
 #include "server/state/applier.h"
+#include "server/state/replicated_state.h"
 #include "telemetry/node_metrics.h"
 #include "v2/store.h"
 #include "watch/hub.h"
@@ -30,31 +31,20 @@
 namespace quorate::server {
 
 struct Replica {
-  Replica(NodeEnvironment node_environment, NodeOptions node_options);
+  Replica(NodeEnvironment environment, NodeOptions options) : env(environment, std::move(options)) {}
   Replica(const Replica&) = delete;
   Replica& operator=(const Replica&) = delete;
 
   MemberEnv env;
   MemberStatus status;
 
-  // ---- The replicated state. Installing a snapshot replaces `store` and `applier`: fetch them on each use.
-  Membership membership;
-  Alarms alarms;
-  lease::Lessor lessor;
-  auth::AuthStore auth;
-  auth::TokenTable tokens{env.options.auth_token_ttl_ns};  // not replicated, but fed by the log
-  v2::Store v2;
-  StandbyState standby;
-  std::unique_ptr<mvcc::Store> store;
-  std::string store_directory;  // its name in the data directory, as the log's Base has it
-  std::string base_members;     // the member list of the Base in force
+  ReplaceableState state{env.options};
 
   // ---- Null while the member is joining its cluster.
   std::unique_ptr<api::IdGenerator> ids;
   std::unique_ptr<wal::Wal> wal;
   wal::Metadata metadata;
   std::unique_ptr<raft::RaftCore> raft;
-  std::unique_ptr<Applier> applier;
   std::unique_ptr<Scheduler> scheduler;
   std::unique_ptr<ReadBarriers> reads;
   std::unique_ptr<LogAppender> appender;
@@ -71,20 +61,6 @@ struct Replica {
   std::unique_ptr<Snapshots> snapshots;
   std::unique_ptr<Stamp> stamp;
   std::unique_ptr<watch::Hub> hub;
-
-  // The oldest peer protocol whose members can apply this cluster's log.
-  uint32_t required_protocol() const {
-    if (standby.role != StandbyRole::kNone) return peer::kStandbyVersion;
-    if (lessor.checkpoints_used()) return peer::kLeaseCheckpointVersion;
-    if (v2.was_written()) return peer::kV2ApiVersion;
-    return auth.revision() > 1 ? peer::kAuthVersion : peer::kOldestVersion;
-  }
-  bool is_learner() const;
-  // Snapshots come from leaders, so such a member cannot get one.
-  bool is_only_voter() const;
-  // Makes a new applier for `store`, and loads the state records that `recovered` holds on top of
-  // `membership`.
-  plugin::Status restore_state(const mvcc::Recovered& recovered);
 };
 
 }  // namespace quorate::server

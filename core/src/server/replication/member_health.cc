@@ -30,20 +30,20 @@ void MemberHealth::sample_disks() {
   const wal::Stats log = parts_.wal.stats();
   disks_.update({.now_ns = now_ns(),
                  .log_since_ns = log.waiting_since_ns != 0 ? log.waiting_since_ns : UINT64_MAX,
-                 .read_since_ns = parts_.store->reading_since_ns(),
-                 .engine_write_since_ns = parts_.store->writing_since_ns(),
+                 .read_since_ns = parts_.state.store().reading_since_ns(),
+                 .engine_write_since_ns = parts_.state.store().writing_since_ns(),
                  .writes_wait_for_engine = facts().unsynced_is_high,
-                 .is_defragmenting = parts_.store->is_compacting_engine(),
+                 .is_defragmenting = parts_.state.store().is_compacting_engine(),
                  .slow_log_syncs = log.slow_syncs,
                  .last_slow_log_sync_ns = log.last_slow_sync_ns,
                  .stuck_read_ns = parts_.stuck_read_ns != nullptr ? parts_.stuck_read_ns->load() : 0,
                  .is_in_large_entry = is_in_large_entry(),
-                 .large_entry_waits = is_in_large_entry() && parts_.store->must_pause_parts()});
+                 .large_entry_waits = is_in_large_entry() && parts_.state.store().must_pause_parts()});
   QUORATE_ASSERT(disks_.is_blocked() || !disks_.is_waiting_long(), "a slow disk counts as blocked");
   QUORATE_ASSERT(disks_.is_waiting_long() || !disks_.is_stalled(), "a stalled disk counts as slow");
 }
 
-bool MemberHealth::is_in_large_entry() const { return parts_.store->in_parts(); }
+bool MemberHealth::is_in_large_entry() const { return parts_.state.store().in_parts(); }
 
 // A write that is forwarded during a large entry waits for its end, so a slow engine must not be sampled
 // first.
@@ -83,7 +83,7 @@ void MemberHealth::sample_fitness() {
     older_commit_ = std::exchange(newer_commit_, raft.commit_index());
   }
   const bool is_slower = disks_.is_persistently_slow() && disks_.is_healthier(raft.leader());
-  fitness_ = {.is_behind = is_slower || must_proxy() || parts_.store->applied() < older_commit_};
+  fitness_ = {.is_behind = is_slower || must_proxy() || parts_.state.store().applied() < older_commit_};
   for (const MemberId id : raft.config().voters)
     fitness_.unreachable_voters += id != raft.id() && !parts_.is_connected(id);
 }
@@ -208,14 +208,14 @@ uint64_t MemberHealth::time_without_leader_ns() const {
 
 bool MemberHealth::lacks_snapshot_space() const {
   const Index index = parts_.snapshots ? parts_.snapshots->no_room_for() : Index();
-  return index && (index > parts_.store->applied() || parts_.raft.rebuilding());
+  return index && (index > parts_.state.store().applied() || parts_.raft.rebuilding());
 }
 
 rules::Facts MemberHealth::facts() const {
   const raft::RaftCore& raft = parts_.raft;
   const MemberId leader = raft.leader();
-  const mvcc::EngineState engine = parts_.store->engine_state();
-  const uint64_t unsynced = parts_.store->retained_bytes();
+  const mvcc::EngineState engine = parts_.state.store().engine_state();
+  const uint64_t unsynced = parts_.state.store().retained_bytes();
   return {.is_leader = raft.is_leader(),
           .knows_leader = static_cast<bool>(leader),
           .is_leaderless = is_leaderless_,
@@ -268,9 +268,9 @@ rules::LeaderFacts MemberHealth::leader_facts() const {
           .has_just_transferred = last_transfer_ns_ != 0 && now - last_transfer_ns_ < pause_ns,
           .must_endure_slowness = must_endure_slowness(),
           .has_uncommitted = commit < last,
-          .has_unapplied = parts_.store->applied() < last,
+          .has_unapplied = parts_.state.store().applied() < last,
           // A single member takes no samples.
-          .commit_wait_ns = parts_.membership.members().size() == 1 ? 0 : now - last_commit_ns_,
+          .commit_wait_ns = parts_.state.membership.members().size() == 1 ? 0 : now - last_commit_ns_,
           .entry_bytes = commit < last ? raft.log().at(commit + 1).bytes() : 0};
 }
 

@@ -17,6 +17,7 @@
 #include "server/replication/pipeline/log_appender.h"
 #include "server/replication/transfer_backoff.h"
 #include "server/state/membership.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server {
 
@@ -28,10 +29,9 @@ class MemberHealth {
     Clock& clock;
     const NodeOptions& options;
     const raft::RaftCore& raft;
-    const Membership& membership;
+    const ReplicatedState& state;
     const wal::Wal& wal;
     const LogAppender& appender;
-    const std::unique_ptr<mvcc::Store>& store;    // a snapshot replaces it
     const std::unique_ptr<Snapshots>& snapshots;  // may be null
     std::function<bool(MemberId)> is_connected;
     const std::atomic<uint64_t>* stuck_read_ns = nullptr;  // of NodeEnvironment

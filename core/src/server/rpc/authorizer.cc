@@ -48,7 +48,8 @@ struct Expanded {
 // Names the first permission that the user lacks. Only for the v2 API: v3 clients compare the text.
 api::RpcError v2_denial(const Replica& replica, const auth::Identity& identity, const auth::Access& access) {
   const auto lacks = [&](const KeyAccess& keys) {
-    return auth::check(replica.auth, replica.lessor, &identity, {.level = auth::Level::kUser, .keys = {keys}})
+    return auth::check(replica.state.auth, replica.state.lessor, &identity,
+                       {.level = auth::Level::kUser, .keys = {keys}})
         .has_value();
   };
   api::RpcError denial = api::rpc_error(Error::kPermissionDenied);
@@ -83,7 +84,7 @@ struct Authorizer::Pending {
 bool Authorizer::applies_to(const Call& call) const {
   const AuthBackend* backend = replica_.env.host.auth;
   // In the last two cases the leader may know that authentication was enabled.
-  const bool active = replica_.auth.enabled() || state_may_be_stale(call) ||
+  const bool active = replica_.state.auth.enabled() || state_may_be_stale(call) ||
                       (backend != nullptr && backend->audits()) || replica_.member_health->must_proxy() ||
                       is_local_administration(call.method());
   // The peer port has its own guard, and serves only MemberList.
@@ -92,7 +93,7 @@ bool Authorizer::applies_to(const Call& call) const {
 }
 
 bool Authorizer::is_still_allowed(const Call& call) const {
-  return call.authorized_at(replica_.auth.generation()) || !applies_to(call);
+  return call.authorized_at(replica_.state.auth.generation()) || !applies_to(call);
 }
 
 // Whether authentication may have been enabled, or a permission revoked, in entries that are not applied
@@ -100,7 +101,7 @@ bool Authorizer::is_still_allowed(const Call& call) const {
 bool Authorizer::state_may_be_stale(const Call& call) const {
   if (replica_.status.is_auth_replay_pending()) return true;
   const std::string_view token = token_of(call);
-  return !token.empty() && auth::index_of_token(token).value_or(Index()) > replica_.store->applied();
+  return !token.empty() && auth::index_of_token(token).value_or(Index()) > replica_.state.store().applied();
 }
 
 bool Authorizer::has_other_leader() const { return replica_.raft->leader() && !replica_.raft->is_leader(); }
@@ -111,7 +112,7 @@ bool Authorizer::logs_in_locally() const {
 }
 
 void Authorizer::add_local_token(std::string_view token, Principal principal) {
-  replica_.tokens.add_local(token, std::move(principal), replica_.env.now_ns());
+  replica_.state.tokens.add_local(token, std::move(principal), replica_.env.now_ns());
 }
 
 bool Authorizer::needs_leader(const Call& call, const auth::Access& access) const {
@@ -120,7 +121,8 @@ bool Authorizer::needs_leader(const Call& call, const auth::Access& access) cons
   if (replica_.member_health->must_proxy() || is_local_administration(call.method())) return true;
   // Plugins are not asked when an entry is applied, so they must see the lease's current keys now.
   const AuthBackend* backend = replica_.env.host.auth;
-  return !access.leases.empty() && replica_.auth.enabled() && backend != nullptr && backend->authorizes();
+  return !access.leases.empty() && replica_.state.auth.enabled() && backend != nullptr &&
+         backend->authorizes();
 }
 
 void Authorizer::authorize(plugin::Ref<Call> call, plugin::Buffer request, ProxyableDone done) {
@@ -163,7 +165,7 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
   if (is_stale && can_catch_up) return after_barrier(std::move(pending), std::nullopt);
   if (can_ask && needs_leader(call, request.access)) return ask_leader(std::move(pending));
   if (is_stale) return pending->done(ProxyableResult::proxy_or(member_is_behind()));
-  if (!replica_.auth.enabled()) return conclude(*pending, request.access, std::nullopt);
+  if (!replica_.state.auth.enabled()) return conclude(*pending, request.access, std::nullopt);
 
   Denial denial = pending->token_denial;
   if (pending->token_principal) {
@@ -193,8 +195,8 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
 // `denial`: by the users and roles.
 void Authorizer::conclude(Pending& pending, const auth::Access& access, Denial denial) {
   Call& call = *pending.call;
-  call.set_auth_generation(replica_.auth.generation());
-  if (!denial && replica_.auth.enabled()) denial = ask_plugins(call, call.method_id(), access);
+  call.set_auth_generation(replica_.state.auth.generation());
+  if (!denial && replica_.state.auth.enabled()) denial = ask_plugins(call, call.method_id(), access);
   if (denial && !pending.token_denial && *denial == api::rpc_error(Error::kInvalidAuthToken))
     warn(call, "refused an auth token", "it is unknown or has expired, or its user's password was changed");
   if (denial || pending.audits_allowed) audit(call, text_of(pending.request), access, denial);
@@ -207,7 +209,7 @@ void Authorizer::conclude(Pending& pending, const auth::Access& access, Denial d
 void Authorizer::ask_leader(std::unique_ptr<Pending> pending) {
   pending->asked_leader = true;
   Call& call = *pending->call;
-  const bool is_identified = replica_.auth.enabled() && !identify(call, pending->is_admission);
+  const bool is_identified = replica_.state.auth.enabled() && !identify(call, pending->is_admission);
   const plugin::Buffer request = pending->request;
   auto decided = [this, pending = std::move(pending)](std::optional<Decision> decision) mutable {
     if (pending->call->ended()) return;
@@ -265,7 +267,7 @@ Authorizer::Denial Authorizer::identify(Call& call, bool rechecks_token) {
   if (call.caller().identity && !rechecks_token) return std::nullopt;
   if (!token.empty()) {
     auto identity =
-        auth::index_of_token(token) ? replica_.tokens.find(token, replica_.env.now_ns()) : nullptr;
+        auth::index_of_token(token) ? replica_.state.tokens.find(token, replica_.env.now_ns()) : nullptr;
     if (identity == nullptr) return api::rpc_error(Error::kInvalidAuthToken);
     call.set_identity(std::move(identity));
     return std::nullopt;
@@ -285,12 +287,13 @@ Authorizer::Denial Authorizer::identify(Call& call, bool rechecks_token) {
 }
 
 Authorizer::Denial Authorizer::adopt(Call& call, Principal principal, std::string_view method) {
-  if (principal.auth_revision != 0 && principal.auth_revision < replica_.auth.revision())
+  if (principal.auth_revision != 0 && principal.auth_revision < replica_.state.auth.revision())
     return api::rpc_error(Error::kAuthOldRevision);
   // It was issued in a history that a restore has replaced.
-  if (principal.auth_revision > replica_.auth.revision()) return api::rpc_error(Error::kInvalidAuthToken);
+  if (principal.auth_revision > replica_.state.auth.revision())
+    return api::rpc_error(Error::kInvalidAuthToken);
   if (method == "token" && !principal.external && principal.password_id == 0) {
-    if (const auth::User* user = replica_.auth.find_user(principal.name))
+    if (const auth::User* user = replica_.state.auth.find_user(principal.name))
       principal.password_id = user->password_id;
   }
   call.set_identity(std::make_shared<const auth::Identity>(
@@ -302,9 +305,10 @@ Authorizer::Denial Authorizer::check(const Call& call, const auth::Access& acces
   const auth::Identity* identity = call.caller().identity.get();
   // A lock that was granted to a valid token goes on after a change of password, as a watch does.
   if (identity != nullptr && !identity->system && call.caller().origin != Caller::Origin::kInternal &&
-      !auth::has_current_password(replica_.auth, identity->principal))
+      !auth::has_current_password(replica_.state.auth, identity->principal))
     return api::rpc_error(Error::kInvalidAuthToken);
-  const std::optional<Error> error = auth::check(replica_.auth, replica_.lessor, identity, access);
+  const std::optional<Error> error =
+      auth::check(replica_.state.auth, replica_.state.lessor, identity, access);
   if (error == Error::kPermissionDenied && api::is_v2(call.method().id))
     return v2_denial(replica_, *identity, access);
   return error ? Denial(api::rpc_error(*error)) : std::nullopt;
@@ -318,8 +322,8 @@ Authorizer::Denial Authorizer::ask_plugins(const Call& call, api::MethodId metho
     return std::nullopt;
   const Principal& principal = identity->principal;
   auth::Access all = access;
-  auth::add_lease_keys(replica_.lessor, &all);
-  const CallerDetails caller{auth::roles_of(replica_.auth, principal), call.remote()};
+  auth::add_lease_keys(replica_.state.lessor, &all);
+  const CallerDetails caller{auth::roles_of(replica_.state.auth, principal), call.remote()};
   const plugin::Status status =
       backend->authorize(principal, caller, api::method(method).path, {all.keys.data(), all.keys.size()});
   if (status.ok()) return std::nullopt;
@@ -333,11 +337,12 @@ Authorizer::Denial Authorizer::ask_plugins(const Call& call, api::MethodId metho
 }
 
 Authorizer::Denial Authorizer::check_read(Call& call, std::string_view key, std::string_view range_end) {
-  if (!replica_.auth.enabled()) return std::nullopt;
+  if (!replica_.state.auth.enabled()) return std::nullopt;
   auth::Access access{.level = auth::Level::kUser, .keys = {{key, range_end, false}}};
   Denial denial = identify(call, false);
   if (!denial) {
-    if (const auto error = auth::check(replica_.auth, replica_.lessor, call.caller().identity.get(), access))
+    if (const auto error =
+            auth::check(replica_.state.auth, replica_.state.lessor, call.caller().identity.get(), access))
       denial = api::rpc_error(*error);
   }
   if (!denial) denial = ask_plugins(call, call.method_id(), access);
@@ -351,12 +356,12 @@ bool Authorizer::awaits_role_edit(const Call& call, std::string_view key, std::s
                                   bool is_suspended) {
   using Loss = auth::AuthStore::Loss;
   const auth::Identity* identity = call.caller().identity.get();
-  if (!replica_.auth.enabled() || identity == nullptr) return false;
-  const Loss loss = replica_.auth.latest_loss(identity->principal);
+  if (!replica_.state.auth.enabled() || identity == nullptr) return false;
+  const Loss loss = replica_.state.auth.latest_loss(identity->principal);
   if (loss == Loss::kOther || (loss == Loss::kNone && !is_suspended)) return false;
   const auth::Access access{.level = auth::Level::kUser, .keys = {{key, range_end, false}}};
-  return auth::has_current_password(replica_.auth, identity->principal) &&
-         auth::check(replica_.auth, replica_.lessor, identity, access) &&
+  return auth::has_current_password(replica_.state.auth, identity->principal) &&
+         auth::check(replica_.state.auth, replica_.state.lessor, identity, access) &&
          !ask_plugins(call, call.method_id(), access);
 }
 
@@ -374,15 +379,15 @@ Authorizer::Denial Authorizer::check_lock(UnaryCall& call) {
 }
 
 Authorizer::Denial Authorizer::check_entry(const EntryView& entry) const {
-  if (!replica_.auth.enabled()) return std::nullopt;
+  if (!replica_.state.auth.enabled()) return std::nullopt;
   auth::Identity identity;
   const bool is_known = auth::decode_identity(entry.identity, &identity);
-  if (is_known && !identity.system && !auth::has_current_password(replica_.auth, identity.principal))
+  if (is_known && !identity.system && !auth::has_current_password(replica_.state.auth, identity.principal))
     return api::rpc_error(Error::kInvalidAuthToken);
   const bool needs_root = entry.kind == EntryKind::kCompaction || entry.kind == EntryKind::kAlarm;
   if (!needs_root && entry.kind != EntryKind::kLeaseGrant) return std::nullopt;
   const std::optional<Error> error =
-      auth::check(replica_.auth, replica_.lessor, is_known ? &identity : nullptr,
+      auth::check(replica_.state.auth, replica_.state.lessor, is_known ? &identity : nullptr,
                   {.level = needs_root ? auth::Level::kRoot : auth::Level::kUser});
   return error ? Denial(api::rpc_error(*error)) : std::nullopt;
 }
@@ -401,7 +406,7 @@ void Authorizer::on_failed(const Call& call, const plugin::Buffer& request, cons
 
 void Authorizer::on_login(const Call& call, Principal principal, const Denial& denial) {
   // An unknown name may be a password that was typed into the wrong field.
-  if (denial && replica_.auth.find_user(principal.name) == nullptr) principal.name = "(unknown user)";
+  if (denial && replica_.state.auth.find_user(principal.name) == nullptr) principal.name = "(unknown user)";
   if (denial) warn(call, "a login failed", denial->text, principal.name);
   if (AuthBackend* backend = replica_.env.host.auth; backend != nullptr && backend->audits())
     audit_login(*backend, call, principal, denial);
@@ -414,14 +419,14 @@ void Authorizer::audit(const Call& call, std::string_view request, const auth::A
   if (call.method().id != api::MethodId::kLeaseRevoke)
     return audit_request(*backend, call, request, access, denial);
   auth::Access revoked = access;
-  auth::add_lease_keys(replica_.lessor, &revoked);
+  auth::add_lease_keys(replica_.state.lessor, &revoked);
   for (KeyAccess& key : revoked.keys) key.deletes = true;
   audit_request(*backend, call, request, revoked, denial);
 }
 
 bool Authorizer::has_inactive_plugin() const {
   const AuthBackend* backend = replica_.env.host.auth;
-  return backend != nullptr && backend->authorizes() && !replica_.auth.enabled();
+  return backend != nullptr && backend->authorizes() && !replica_.state.auth.enabled();
 }
 
 void Authorizer::check_plugins() {

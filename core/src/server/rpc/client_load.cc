@@ -59,8 +59,8 @@ void ClientLoad::set_limits(CallerLimits limits) {
 load::Client ClientLoad::client_of(const Call& call) const {
   load::Client client{.user = user_of(call.caller()), .address = load::without_port(call.remote())};
   if (const auto& identity = call.caller().identity) {
-    client.roles = auth::roles_of(replica_.auth, identity->principal);
-    if (!identity->principal.external) client.roles_version = replica_.auth.generation();
+    client.roles = auth::roles_of(replica_.state.auth, identity->principal);
+    if (!identity->principal.external) client.roles_version = replica_.state.auth.generation();
   }
   return client;
 }
@@ -138,7 +138,7 @@ bool ClientLoad::is_refusable(const Call& call, const CallUsage& usage) const {
 
 bool ClientLoad::knows_limits_of(const Call& call, const CallUsage& usage) const {
   const Caller& caller = call.caller();
-  const bool is_unknown = caller.credentials && !caller.identity && replica_.auth.enabled();
+  const bool is_unknown = caller.credentials && !caller.identity && replica_.state.auth.enabled();
   return !is_unknown || !limiter_.names_identities() || usage.kind == CallUsage::Kind::kUnlimited ||
          !is_own_client(call) || !is_refusable(call, usage);
 }
@@ -314,8 +314,8 @@ void ClientLoad::check_names() {
   for (const CallerLimit& limit : limiter_.limits()) {
     if (limit.subject == CallerLimit::Subject::kAddress || limit.name == CallerLimit::kAnyUser) continue;
     const bool is_role = limit.subject == CallerLimit::Subject::kRole;
-    const bool exists = is_role ? limit.name == "root" || replica_.auth.roles().contains(limit.name)
-                                : has_external_users || replica_.auth.find_user(limit.name) != nullptr;
+    const bool exists = is_role ? limit.name == "root" || replica_.state.auth.roles().contains(limit.name)
+                                : has_external_users || replica_.state.auth.find_user(limit.name) != nullptr;
     if (exists || ++count > kMaxListed) continue;
     listed.append(count == 1 ? "" : ", ")
         .append(is_role ? "role " : "user ")
@@ -327,8 +327,8 @@ void ClientLoad::check_names() {
 }
 
 void ClientLoad::check_identities() {
-  if (replica_.auth.enabled() && !std::exchange(has_checked_names_, true)) check_names();
-  const bool is_in_vain = limiter_.names_identities() && !replica_.auth.enabled();
+  if (replica_.state.auth.enabled() && !std::exchange(has_checked_names_, true)) check_names();
+  const bool is_in_vain = limiter_.names_identities() && !replica_.state.auth.enabled();
   if (std::exchange(has_warned_of_identities_, is_in_vain) || !is_in_vain) return;
   log_warn(
       replica_.env.runtime.log,

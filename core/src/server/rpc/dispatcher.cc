@@ -15,7 +15,7 @@ bool would_read_empty_state(const Replica& replica, api::MethodId id) {
   if (api::is_watch(id)) return !replica.raft->applied_index();
   const bool reads_at_once = id == api::MethodId::kMaintenanceHash ||
                              id == api::MethodId::kMaintenanceHashKV || id == api::MethodId::kInspectUsage;
-  return reads_at_once && !replica.store->applied();
+  return reads_at_once && !replica.state.store().applied();
 }
 
 std::string_view text_of(plugin::ByteView bytes) { return {bytes.chars(), bytes.size}; }
@@ -150,9 +150,9 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
   if (!from_peer && replica_.status.is_root_setup_pending()) return member_awaits_root();
   if (!from_peer && !replica_.status.is_state_good() && !served_with_invalid_state(method->id))
     return member_is_repairing();
-  if (replica_.standby.role == StandbyRole::kBroken && !served_by_broken_standby(method->id))
-    return standby_is_broken(replica_.standby);
-  if (!from_peer && method->on_learner == api::OnLearner::kNo && replica_.is_learner())
+  if (replica_.state.standby.role == StandbyRole::kBroken && !served_by_broken_standby(method->id))
+    return standby_is_broken(replica_.state.standby);
+  if (!from_peer && method->on_learner == api::OnLearner::kNo && replica_.state.is_learner())
     return api::rpc_error(api::Error::kNotSupportedForLearner);
   if (api::is_watch(method->id) && replica_.member_health->must_refuse_streams()) return member_is_behind();
   if (method->work == api::Work::kLocal && would_read_empty_state(replica_, method->id))
@@ -164,7 +164,7 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
 
 void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
   if (replica_.status.is_halted()) return call->finish(api::rpc_error(api::Error::kStopped));
-  call->set_auth_generation(replica_.auth.generation());
+  call->set_auth_generation(replica_.state.auth.generation());
   const Handler handler = handlers_.unary(call->method_id());
   if (!context_.authorizer().applies_to(*call)) return serve(std::move(call), handler);
   context_.authorizer().authorize(
@@ -189,7 +189,7 @@ void Dispatcher::serve(plugin::Ref<UnaryCall> call, Handler handler) {
 }
 
 void Dispatcher::dispatch(StreamCall& call, plugin::Buffer message) {
-  call.set_auth_generation(replica_.auth.generation());
+  call.set_auth_generation(replica_.state.auth.generation());
   if (!context_.authorizer().applies_to(call)) return serve(call, std::move(message), {});
   const auto held = plugin::Ref<StreamCall>::share(&call);
   context_.authorizer().authorize(held, message, [this, held, message](const ProxyableResult& decided) {

@@ -8,7 +8,7 @@
 
 namespace quorate::server {
 
-bool LocalReads::are_served() const { return is_allowed_ && parts_.store->applied(); }
+bool LocalReads::are_served() const { return is_allowed_ && parts_.state.store().applied(); }
 
 void LocalReads::wait(ProxyableDone waiter) {
   if (are_served()) return waiter({});
@@ -27,7 +27,7 @@ bool LocalReads::has_applied_proxied(api::MethodId method, int64_t revision) con
 }
 
 bool LocalReads::has_applied(const ProxiedProgress& progress) const {
-  return parts_.store->revision() >= progress.revision && parts_.v2.index() >= progress.v2_index;
+  return parts_.state.store().revision() >= progress.revision && parts_.state.v2.index() >= progress.v2_index;
 }
 
 // After a read barrier the state has all that was committed. What it still lacks then belonged to a history

@@ -7,10 +7,9 @@
 #include <memory>
 #include <vector>
 
-#include "mvcc/store.h"
 #include "server/replication/proxyable.h"
 #include "server/rpc/proxied_progress.h"
-#include "v2/store.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server {
 
@@ -19,8 +18,7 @@ class ReadBarriers;
 class LocalReads {
  public:
   struct Parts {
-    const std::unique_ptr<mvcc::Store>& store;
-    const v2::Store& v2;
+    const ReplicatedState& state;
     const std::unique_ptr<ReadBarriers>& barriers;
   };
   explicit LocalReads(const Parts& parts) : parts_(parts) {}

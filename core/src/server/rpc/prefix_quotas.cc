@@ -59,10 +59,12 @@ void PrefixQuotas::set_quotas(std::vector<PrefixQuota> quotas) {
 }
 
 void PrefixQuotas::tick() {
-  if (replica_.store) counters();
+  if (replica_.state.has_store()) counters();
 }
 
-const mvcc::PrefixCounters& PrefixQuotas::counters() { return replica_.store->count_prefixes(prefixes_); }
+const mvcc::PrefixCounters& PrefixQuotas::counters() {
+  return replica_.state.store().count_prefixes(prefixes_);
+}
 
 bool PrefixQuotas::admit_puts(UnaryCall& call, const api::PutRequest& request, Retry retry) {
   Put put;
@@ -94,7 +96,7 @@ bool PrefixQuotas::check(UnaryCall& call, const api::PutRequest& request, Retry 
   if (!request.ignore_value && !exceeds(state.quota, highest, true)) return true;
   // This member's counters may be stale. The leader serves the call, and decides.
   if (replica_.member_health->must_proxy()) return true;
-  if (const std::optional<mvcc::KeyVersion> live = replica_.store->get(request.key))
+  if (const std::optional<mvcc::KeyVersion> live = replica_.state.store().get(request.key))
     out->demand = {out->demand.bytes + (request.ignore_value ? live->record_size : 0), 0};
   return check_near_limit(call, used, retry, *out);
 }
@@ -143,7 +145,7 @@ void PrefixQuotas::describe(std::string_view prefix, wire::Arena& arena,
 }
 
 void PrefixQuotas::write_metrics(telemetry::MetricsWriter* out) {
-  if (!replica_.store) return;
+  if (!replica_.state.has_store()) return;
   for (size_t i = 0; i < states_.size(); ++i) {
     const PrefixQuota& quota = states_[i].quota;
     const mvcc::UsageSums& used = counters()[i].sums;

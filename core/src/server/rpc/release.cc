@@ -34,14 +34,15 @@ bool is_release(Replica& replica, api::MethodId method, const CallUsage& usage) 
   wire::Arena arena(256u << 10);
   if (api::TxnRequest txn; method == api::MethodId::kKVTxn)
     return wire::decode(&txn, usage.request, arena) == wire::DecodeError::kNone &&
-           only_releases(*replica.store, txn);
+           only_releases(replica.state.store(), txn);
   if (api::DeleteRangeRequest request; method == api::MethodId::kKVDeleteRange) {
     return wire::decode(&request, usage.request, arena) == wire::DecodeError::kNone &&
-           may_be_lock(*replica.store, request.key, request.range_end);
+           may_be_lock(replica.state.store(), request.key, request.range_end);
   }
   if (v2::Request request; method == api::MethodId::kV2Write)
-    return v2::decode(usage.request, &request) && request.deletes() && replica.v2.may_be_lock(request.path);
-  return may_be_lock(*replica.store, usage.key, {});
+    return v2::decode(usage.request, &request) && request.deletes() &&
+           replica.state.v2.may_be_lock(request.path);
+  return may_be_lock(replica.state.store(), usage.key, {});
 }
 
 }  // namespace quorate::server

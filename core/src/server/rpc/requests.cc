@@ -35,7 +35,7 @@ void Requests::propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome an
 
 void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call,
                        OnOutcome answer) {
-  if (proposed_size(request.size(), replica_.membership.self) >
+  if (proposed_size(request.size(), replica_.state.membership.self) >
       max_request_bytes(replica_.env.options, call->caller()))
     return call->finish(api::rpc_error(api::Error::kRequestTooLarge));
   router_.serve(std::move(call), kind <= EntryKind::kLeaseRevoke ? Need::kKeyWrite : Need::kOtherWrite,

@@ -2,6 +2,7 @@
 #include "server/rpc/service_context.h"
 
 #include "server/member/replica.h"
+#include "server/replication/single_member.h"
 
 namespace quorate::server {
 namespace {
@@ -19,10 +20,11 @@ ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers, Standby&
       storage_quota_(replica),
       load_(replica),
       quotas_(replica),
-      local_reads_({replica.store, replica.v2, replica.reads}),
+      local_reads_({replica.state, replica.reads}),
       authorizer_(replica),
-      router_({replica.member_health, replica.reads, replica.raft, replica.membership, replica.standby,
-               local_reads_, authorizer_, [this](UnaryCall& call) { requests_.admit_next_call(call); }}),
+      router_({replica.member_health, replica.reads, replica.raft, replica.state.membership,
+               replica.state.standby, local_reads_, authorizer_,
+               [this](UnaryCall& call) { requests_.admit_next_call(call); }}),
       requests_(replica, router_),
       admin_(replica),
       dispatcher_(replica, *this, handlers) {}
@@ -34,18 +36,19 @@ SlowLog& ServiceContext::slow_log() { return replica_.env.slow_log; }
 telemetry::NodeMetrics& ServiceContext::metrics() { return *replica_.env.metrics; }
 api::IdGenerator& ServiceContext::ids() { return *replica_.ids; }
 NewSha256 ServiceContext::new_sha256() const { return replica_.env.host.new_sha256; }
-mvcc::Store& ServiceContext::store() { return *replica_.store; }
-lease::Lessor& ServiceContext::lessor() { return replica_.lessor; }
+mvcc::Store& ServiceContext::store() { return replica_.state.store(); }
+uint64_t ServiceContext::store_generation() const { return replica_.state.generation(); }
+lease::Lessor& ServiceContext::lessor() { return replica_.state.lessor; }
 watch::Hub& ServiceContext::hub() { return *replica_.hub; }
-const Alarms& ServiceContext::alarms() const { return replica_.alarms; }
-const Membership& ServiceContext::membership() const { return replica_.membership; }
-const auth::AuthStore& ServiceContext::auth() const { return replica_.auth; }
-v2::Store& ServiceContext::v2() { return replica_.v2; }
+const Alarms& ServiceContext::alarms() const { return replica_.state.alarms; }
+const Membership& ServiceContext::membership() const { return replica_.state.membership; }
+const auth::AuthStore& ServiceContext::auth() const { return replica_.state.auth; }
+v2::Store& ServiceContext::v2() { return replica_.state.v2; }
 AuthBackend* ServiceContext::auth_backend() const { return replica_.env.host.auth; }
 uint64_t ServiceContext::term() const { return replica_.raft->term().value; }
 
 void ServiceContext::init_header() {
-  header_ = HeaderWriter(replica_.membership.cluster_id, replica_.membership.self);
+  header_ = HeaderWriter(replica_.state.membership.cluster_id, replica_.state.membership.self);
 }
 
 api::RpcError ServiceContext::to_error(mvcc::ReadError error, const std::string& text) const {
@@ -58,7 +61,7 @@ api::RpcError ServiceContext::to_error(mvcc::ReadError error, const std::string&
       return api::rpc_error(api::Error::kFutureRev);
     case mvcc::ReadError::kCorrupt:
       // In a cluster the read has started a repair, and the other members have the record.
-      if (!replica_.is_only_voter()) return member_is_repairing();
+      if (!is_only_voter(*replica_.raft)) return member_is_repairing();
       return {api::GrpcCode::kDataLoss,
               "etcdserver: " + text + " (storage-" + replica_.env.options.engine_name + ")"};
     case mvcc::ReadError::kEngine:
@@ -74,14 +77,16 @@ api::RpcError ServiceContext::to_error(mvcc::ReadError error, const std::string&
 MemberId Admin::leader() const { return replica_.raft->leader(); }
 Index Admin::commit_index() const { return replica_.raft->commit_index(); }
 Index Admin::last_index() const { return replica_.raft->log().last().index; }
-uint64_t Admin::disk_size() const { return replica_.store->disk_size() + replica_.store->retained_bytes(); }
+uint64_t Admin::disk_size() const {
+  return replica_.state.store().disk_size() + replica_.state.store().retained_bytes();
+}
 
 std::optional<api::RpcError> Admin::directory_error() const {
   return replica_.appender->directory_error().empty() ? std::nullopt : std::optional(directory_is_gone());
 }
 
 bool Admin::is_only_copy_damaged() const {
-  return !replica_.status.known_damage().empty() && replica_.is_only_voter();
+  return !replica_.status.known_damage().empty() && is_only_voter(*replica_.raft);
 }
 
 std::vector<std::string> Admin::disk_errors() const {
@@ -89,7 +94,7 @@ std::vector<std::string> Admin::disk_errors() const {
   if (directory_error()) errors.push_back(replica_.appender->directory_error());
   if (replica_.appender->is_full()) errors.emplace_back("the disk of the write-ahead log is full");
   if (replica_.member_health->facts().engine_is_full) errors.emplace_back("the storage engine has no space");
-  if (replica_.store->engine_state() == mvcc::EngineState::kRecovering)
+  if (replica_.state.store().engine_state() == mvcc::EngineState::kRecovering)
     errors.push_back("the storage engine storage-" + replica_.env.options.engine_name +
                      " has failed and is being reopened; see the log");
   if (!replica_.status.known_damage().empty())
@@ -101,10 +106,11 @@ std::vector<std::string> Admin::disk_errors() const {
 
 std::optional<api::RpcError> Admin::require_protocol(uint32_t version, std::string_view feature) const {
   // From its first use on, older members are refused when they connect.
-  if (replica_.required_protocol() >= version) return std::nullopt;
-  for (const auto& [id, info] : replica_.membership.members()) {
-    const uint32_t spoken = id == replica_.membership.self ? replica_.env.newest_protocol
-                                                           : replica_.cluster->protocol_of(MemberId(id));
+  if (replica_.state.required_protocol() >= version) return std::nullopt;
+  for (const auto& [id, info] : replica_.state.membership.members()) {
+    const uint32_t spoken = id == replica_.state.membership.self
+                                ? replica_.env.newest_protocol
+                                : replica_.cluster->protocol_of(MemberId(id));
     // One that has never run is refused when it connects, should it be older.
     if (spoken >= version || (spoken == 0 && !has_run(info))) continue;
     std::string text = "etcdserver: ";
@@ -119,8 +125,8 @@ std::optional<api::RpcError> Admin::require_protocol(uint32_t version, std::stri
 
 bool Admin::may_have_member_before_0_5() const {
   Cluster& cluster = *replica_.cluster;
-  for (const auto& [id, info] : replica_.membership.members()) {
-    if (id == replica_.membership.self) continue;
+  for (const auto& [id, info] : replica_.state.membership.members()) {
+    if (id == replica_.state.membership.self) continue;
     const MemberId member(id);
     if (const uint32_t spoken = cluster.protocol_of(member); spoken != 0) {
       // 0.5.0 kept the protocol's version, and is the first to announce that it verifies digests.
@@ -147,8 +153,8 @@ void Admin::call_member(MemberId member, std::string_view method, plugin::Buffer
 bool Admin::stopping() const { return replica_.status.is_stopping(); }
 bool Admin::state_is_good() const { return replica_.status.is_state_good(); }
 std::optional<api::RpcError> Admin::standby_error() const {
-  if (replica_.standby.role == StandbyRole::kBroken) return standby_is_broken(replica_.standby);
-  if (!replica_.standby.follows() || replica_.env.can_reach_source()) return std::nullopt;
+  if (replica_.state.standby.role == StandbyRole::kBroken) return standby_is_broken(replica_.state.standby);
+  if (!replica_.state.standby.follows() || replica_.env.can_reach_source()) return std::nullopt;
   return api::RpcError{api::GrpcCode::kUnavailable,
                        "etcdserver: this member belongs to a standby; start it with --standby-of"};
 }
@@ -168,7 +174,7 @@ bool Admin::is_connected(MemberId member) const { return replica_.cluster->conne
 Index Admin::match_index(MemberId member) const {
   const auto& followers = replica_.raft->as_leader()->members;
   if (const auto at = followers.find(member); at != followers.end()) return at->second.match;
-  return member.value == replica_.membership.self ? last_index() : Index();
+  return member.value == replica_.state.membership.self ? last_index() : Index();
 }
 
 Index Admin::pending_change() const { return replica_.raft->as_leader()->pending_change; }

@@ -75,6 +75,8 @@ class ServiceContext {
 
   // ---- The replicated state, as far as it is applied. A snapshot replaces the store: fetch it on each use.
   mvcc::Store& store();
+  // Rises whenever the store is replaced.
+  uint64_t store_generation() const;
   lease::Lessor& lessor();
   watch::Hub& hub();
   const Alarms& alarms() const;

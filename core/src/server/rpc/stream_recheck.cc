@@ -62,7 +62,7 @@ void StreamRecheck::tick() {
   for (auto entry = tokens_.begin(); entry != tokens_.end();) {
     Token& token = entry->second;
     std::erase_if(token.calls, [](const auto& call) { return call->ended(); });
-    if (!token.calls.empty() && replica_.auth.enabled()) check_token(entry);
+    if (!token.calls.empty() && replica_.state.auth.enabled()) check_token(entry);
     entry = token.calls.empty() && !token.is_pending ? tokens_.erase(entry) : std::next(entry);
   }
   verify_due();
@@ -74,7 +74,7 @@ void StreamRecheck::check_token(Tokens::iterator entry) {
   const uint64_t now = replica_.env.now_ns();
   const AuthBackend* backend = replica_.env.host.auth;
   if (auth::index_of_token(entry->first)) {
-    if (const auto identity = replica_.tokens.find(entry->first, now)) {
+    if (const auto identity = replica_.state.tokens.find(entry->first, now)) {
       token.was_found = true;
       return accept(token, identity->principal);
     }
@@ -136,7 +136,7 @@ void StreamRecheck::check_policy() {
   // A round ends before the next begins, so that frequent changes leave no stream out.
   if (backend == nullptr || !backend->authorizes() || (!visits_.empty() && !visits_.back().error)) return;
   const uint64_t version = backend->policy_version();
-  if (std::exchange(policy_version_, version) == version || !replica_.auth.enabled()) return;
+  if (std::exchange(policy_version_, version) == version || !replica_.state.auth.enabled()) return;
   calls_.for_each([this](Call& call) { visits_.push_back({plugin::Ref<Call>::share(&call), nullptr}); });
   schedule_visits();
 }

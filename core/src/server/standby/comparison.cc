@@ -132,8 +132,8 @@ void Comparison::align(const Hash& source) {
 }
 
 void Comparison::hash(int64_t revision, UniqueFunction<void(const mvcc::Store::Hash&)> done) {
-  session_.replica.store->hash_kv_bumped(revision, session_.state().source_bump,
-                                         scope_.guard(std::move(done)), {});
+  session_.replica.state.store().hash_kv_bumped(revision, session_.state().source_bump,
+                                                scope_.guard(std::move(done)), {});
 }
 
 void Comparison::judge(const Hash& source, const mvcc::Store::Hash& own) {

@@ -108,7 +108,7 @@ void Fence::lift() {
 void Fence::raise_late() {
   const auto again = [this] { scope_.after(kCheckAgainNs, [this] { raise_late(); }); };
   // This cluster has been fenced in turn, and its old source may be the new primary.
-  if (session_.replica.alarms.active(api::AlarmType::kCorrupt)) return again();
+  if (session_.replica.state.alarms.active(api::AlarmType::kCorrupt)) return again();
   set_fence(session_.source, session_.state().fence(), true,
             scope_.guard([this, again](const api::RpcError& error) {
               if (!error.ok()) return again();

@@ -120,7 +120,7 @@ void Follower::tick(int64_t source_revision) {
 void Follower::connect() {
   // The last watch's entries decide where this one starts.
   if (proposed_entries_ != 0) return attempt_.after(kMillisecond, [this] { connect(); });
-  start_ = {session_.revision(), static_cast<int64_t>(session_.replica.store->keys())};
+  start_ = {session_.revision(), static_cast<int64_t>(session_.replica.state.store().keys())};
   session_.source.call<api::AuthRoleListResponse>(
       MethodId::kAuthRoleList, api::AuthRoleListRequest(),
       attempt_.guard([this](const api::RpcError& error, const api::AuthRoleListResponse&) {
@@ -173,7 +173,7 @@ void Follower::check_keys() {
 // Feeds this standby's own last revisions to the assembler, for their digests.
 void Follower::read_history(mvcc::Revision from) {
   if (from.main > start_.revision) return watch(start_of_overlap());
-  session_.replica.store->history(
+  session_.replica.state.store().history(
       from, kHistoryStepBytes, false, attempt_.guard([this](const mvcc::Store::History& history) {
         if (history.error != mvcc::ReadError::kNone) return restart("cannot read the standby's own history");
         for (const mvcc::Event& event : history.events) {
@@ -294,7 +294,7 @@ void Follower::propose_received() {
   std::set<int64_t> unknown;
   for (const backup::ChangedRevision& revision : batch.revisions) {
     for (const backup::Event& event : revision.events) {
-      if (event.lease != 0 && !session_.replica.lessor.exists(event.lease)) unknown.insert(event.lease);
+      if (event.lease != 0 && !session_.replica.state.lessor.exists(event.lease)) unknown.insert(event.lease);
     }
   }
   if (unknown.empty()) return propose(std::move(batch));

@@ -146,28 +146,28 @@ void Forwarder::ask_revision() {
   if (is_asking_ || queued_reads_.empty() || !source_ || !state().follows()) return;
   is_asking_ = true;
   asked_reads_ = std::exchange(queued_reads_, {});
-  view_.read(*source_,
-             [this, applied = replica_.store->revision()](const api::RpcError& error, int64_t revision) {
-               read_error_ = error.ok() && revision < applied ? source_is_behind() : error;
-               // A fenced source still answers, but the standby that fenced it may have later writes.
-               const auto fence = view_.foreign_fence();
-               if (fence) read_error_ = superseded(*fence);
-               if (!read_error_.ok()) {
-                 read_error_.grpc_code = api::GrpcCode::kUnavailable;
-                 queued_reads_.insert(queued_reads_.begin(), std::make_move_iterator(asked_reads_.begin()),
-                                      std::make_move_iterator(asked_reads_.end()));
-                 asked_reads_.clear();
-                 return scope_.after(fence ? kSecond / 2 : kRetryNs, [this] {
-                   is_asking_ = false;
-                   ask_revision();
-                 });
-               }
-               source_revision_ = revision;
-               for (Read& read : std::exchange(asked_reads_, {}))
-                 revisions_.wait(!read.needs_revision ? 0 : revision, read.deadline_ns, std::move(read.done));
-               is_asking_ = false;
-               ask_revision();
-             });
+  view_.read(*source_, [this, applied = replica_.state.store().revision()](const api::RpcError& error,
+                                                                           int64_t revision) {
+    read_error_ = error.ok() && revision < applied ? source_is_behind() : error;
+    // A fenced source still answers, but the standby that fenced it may have later writes.
+    const auto fence = view_.foreign_fence();
+    if (fence) read_error_ = superseded(*fence);
+    if (!read_error_.ok()) {
+      read_error_.grpc_code = api::GrpcCode::kUnavailable;
+      queued_reads_.insert(queued_reads_.begin(), std::make_move_iterator(asked_reads_.begin()),
+                           std::make_move_iterator(asked_reads_.end()));
+      asked_reads_.clear();
+      return scope_.after(fence ? kSecond / 2 : kRetryNs, [this] {
+        is_asking_ = false;
+        ask_revision();
+      });
+    }
+    source_revision_ = revision;
+    for (Read& read : std::exchange(asked_reads_, {}))
+      revisions_.wait(!read.needs_revision ? 0 : revision, read.deadline_ns, std::move(read.done));
+    is_asking_ = false;
+    ask_revision();
+  });
 }
 
 // ---- Forwarded calls
@@ -188,7 +188,7 @@ void Forwarder::forward(Ref<UnaryCall> call, Task run_locally) {
   };
   // A fenced source still answers these, so the member must learn first whether it has been promoted.
   if (is_lease_query(*call)) return replica_.reads->wait(scope_.guard(then_send));
-  if (!replica_.auth.enabled() || !involves_leases(*call)) return send(forward);
+  if (!replica_.state.auth.enabled() || !involves_leases(*call)) return send(forward);
   // The permission for a lease depends on its keys, and the source will not check this caller.
   read_barrier(scope_.guard([this, call, then_send](const Failure& failure) {
     if (failure) return call->finish(*failure);
@@ -207,7 +207,7 @@ void Forwarder::send(const Shared& forward) {
   if (!source_ || (state().role == StandbyRole::kFencing && !is_lease_query(call)))
     return held_.push_back(forward);
   ++forwarded_calls_;
-  forward->revision = replica_.store->revision();
+  forward->revision = replica_.state.store().revision();
   source_->call_raw(
       {.method = call.method().id,
        .request = call.message(),
@@ -243,7 +243,7 @@ void Forwarder::on_response(const Shared& forward, const plugin::Buffer& respons
                   scope_.guard([this, forward, revision, response](const api::RpcError& error) {
                     const Ref<UnaryCall>& call = forward->call;
                     if (!error.ok()) return call->finish(error);
-                    if (!is_lease_query(*call) || !replica_.auth.enabled())
+                    if (!is_lease_query(*call) || !replica_.state.auth.enabled())
                       return copy_and_reply(forward, revision, response);
                     // The response may name keys that the member did not have when it admitted the call.
                     context_.authorizer().authorize_again(

@@ -49,7 +49,7 @@ class Forwarder final : public Upstream {
     Done done;
     bool needs_revision = true;  // otherwise only that no other standby has taken over
   };
-  const StandbyState& state() const { return replica_.standby; }
+  const StandbyState& state() const { return replica_.state.standby; }
   uint64_t deadline_ns() const;
   bool involves_leases(const UnaryCall& call) const;
   void send(const Shared& forward);

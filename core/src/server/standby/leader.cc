@@ -106,7 +106,7 @@ void Leader::check_self(Request& request) const {
   if (quota_.is_used_up()) {
     request.blockers.push_back("the data exceeds the standby's quota of " + std::to_string(quota_.limit()) +
                                " bytes; raise --quota-backend-bytes");
-  } else if (session_.replica.alarms.active(api::AlarmType::kNoSpace)) {
+  } else if (session_.replica.state.alarms.active(api::AlarmType::kNoSpace)) {
     request.blockers.emplace_back("the standby has a NOSPACE alarm; run `quoratectl alarm disarm` on it");
   }
 }

@@ -63,9 +63,9 @@ void Poller::sync(bool all_ttls, Done done) {
 
 void Poller::read(bool all_ttls, uint64_t timeout_ns, SourceClient::Done<Reading> done) {
   const Replica& replica = session_.replica;
-  const auto poll =
-      std::make_shared<Poll>(Poll{all_ttls, timeout_ns, std::move(done), follower_.watch_number(),
-                                  session_.revision(), replica.auth.revision(), replica.lessor.ids()});
+  const auto poll = std::make_shared<Poll>(Poll{all_ttls, timeout_ns, std::move(done),
+                                                follower_.watch_number(), session_.revision(),
+                                                replica.state.auth.revision(), replica.state.lessor.ids()});
   read_header(session_.source,
               scope_.guard([this, poll](const api::RpcError& error, const api::ResponseHeader& header) {
                 if (!error.ok()) return finish(poll, error);
@@ -84,7 +84,7 @@ void Poller::read_leases(const Shared& poll) {
                                     const std::vector<backup::LeaseGrant>& leases) {
     if (!error.ok()) return finish(poll, error);
     for (const backup::LeaseGrant& lease : leases) {
-      if (session_.replica.lessor.granted_ttl(lease.id) != lease.ttl_seconds)
+      if (session_.replica.state.lessor.granted_ttl(lease.id) != lease.ttl_seconds)
         poll->reading.changes.granted.push_back(lease);
     }
     read_auth(poll);
@@ -102,7 +102,7 @@ void Poller::read_leases(const Shared& poll) {
         std::vector<int64_t> unknown;
         for (const api::LeaseStatus& lease : response.leases) {
           all.push_back(lease.ID);
-          if (poll->all_ttls || !session_.replica.lessor.exists(lease.ID)) unknown.push_back(lease.ID);
+          if (poll->all_ttls || !session_.replica.state.lessor.exists(lease.ID)) unknown.push_back(lease.ID);
         }
         std::sort(all.begin(), all.end());
         std::set_difference(poll->leases.begin(), poll->leases.end(), all.begin(), all.end(),
@@ -122,7 +122,7 @@ void Poller::read_auth(const Shared& poll) {
         if (older_auth_polls_ > 1) session_.declare_broken(kOlderAuth);
         if (older_auth_polls_ > 0) return suspect(poll, kOlderAuth);
         // Enabling keeps the revision.
-        const auth::AuthStore& auth = session_.replica.auth;
+        const auth::AuthStore& auth = session_.replica.state.auth;
         poll->reading.auth_differs = revision != auth.revision() || status.enabled != auth.enabled();
         session_.when_applied(poll->reading.changes.end.revision, poll->timeout_ns,
                               scope_.guard([this, poll](const api::RpcError& failure) {

@@ -3,10 +3,10 @@
 namespace quorate::server::standby {
 
 std::optional<api::RpcError> RevisionWaiters::outcome(int64_t revision) const {
-  const StandbyState& state = replica_.standby;
+  const StandbyState& state = replica_.state.standby;
   if (state.role == StandbyRole::kBroken) return standby_is_broken(state);
   if (state.follows()) {
-    const bool is_applied = replica_.store->revision() >= revision;
+    const bool is_applied = replica_.state.store().revision() >= revision;
     return is_applied ? std::optional(api::RpcError()) : std::nullopt;
   }
   // Later revisions are this cluster's own, whatever the source has under those numbers.

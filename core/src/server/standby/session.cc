@@ -6,7 +6,8 @@ namespace quorate::server::standby {
 
 Session::Session(Replica& leader, RevisionWaiters& revisions)
     : replica(leader),
-      source(executor(), leader.env.host.source, leader.env.options.standby, leader.standby.source_cluster),
+      source(executor(), leader.env.host.source, leader.env.options.standby,
+             leader.state.standby.source_cluster),
       revisions_(revisions),
       scope_(executor()) {}
 

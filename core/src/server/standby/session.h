@@ -19,10 +19,10 @@ class Session {
   SourceClient source;
 
   Executor* executor() const { return replica.env.runtime.executor; }
-  const StandbyState& state() const { return replica.standby; }
+  const StandbyState& state() const { return replica.state.standby; }
   const Scope& scope() const { return scope_; }
-  int64_t revision() const { return replica.store->revision(); }
-  int64_t compacted() const { return std::max<int64_t>(replica.store->compacted(), 0); }
+  int64_t revision() const { return replica.state.store().revision(); }
+  int64_t compacted() const { return std::max<int64_t>(replica.state.store().compacted(), 0); }
 
   // `done` runs once the entry is applied or has failed, and never before these return.
   void propose(const StandbyCommand& command, Done done);

@@ -26,8 +26,8 @@ SourceView::SourceView(Replica& replica)
 }
 
 void SourceView::read(SourceClient& source, SourceClient::Done<int64_t> done) {
-  read_state(source, [this, before = state(), applied = replica_.store->revision(), done = std::move(done)](
-                         const api::RpcError& error, const SourceState& found) mutable {
+  read_state(source, [this, before = state(), applied = replica_.state.store().revision(),
+                      done = std::move(done)](const api::RpcError& error, const SourceState& found) mutable {
     answers_ = error.ok();
     has_later_writes_ = before.role == StandbyRole::kPrimary && !before.forced && error.ok() &&
                         found.revision > before.promoted_revision;
@@ -120,7 +120,7 @@ std::vector<std::string> SourceView::problems() const {
         "the source has a NOSPACE alarm, so only reads and deletes work. On the source, compact and "
         "defragment or raise --quota-backend-bytes, and then disarm the alarm there");
   // A primary that was fenced in its turn is no second one.
-  if (state().role != StandbyRole::kPrimary || !replica_.alarms.get(api::AlarmType::kCorrupt).empty())
+  if (state().role != StandbyRole::kPrimary || !replica_.state.alarms.get(api::AlarmType::kCorrupt).empty())
     return all;
   if (!answers_ && source_ && !source_->foreign_urls().empty() &&
       replica_.env.now_ns() < source_->refused_ns() + 10 * kSecond)

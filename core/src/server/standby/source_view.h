@@ -37,7 +37,7 @@ class SourceView {
   std::vector<std::string> problems() const;
 
  private:
-  const StandbyState& state() const { return replica_.standby; }
+  const StandbyState& state() const { return replica_.state.standby; }
   // `before`: the state when the read began.
   void note(const StandbyState& before, const std::vector<Alarms::Alarm>& alarms);
   void save();

@@ -26,7 +26,8 @@ Standby::Standby(Replica& replica, ServiceContext& context, Task on_promoted)
 Standby::~Standby() = default;
 
 plugin::Status Standby::check_options() const {
-  if (replica_.env.options.standby.urls.empty() || replica_.standby.role != StandbyRole::kNone) return {};
+  if (replica_.env.options.standby.urls.empty() || replica_.state.standby.role != StandbyRole::kNone)
+    return {};
   return {plugin::Code::kInvalid,
           "--standby-of: this member's data is not a standby's; remove the flag to serve this data on its "
           "own. To make a standby instead, check that the source has the data that you need, move each "
@@ -34,11 +35,11 @@ plugin::Status Standby::check_options() const {
 }
 
 void Standby::update() {
-  if (replica_.standby.role == StandbyRole::kNone || is_closed_) return;
+  if (replica_.state.standby.role == StandbyRole::kNone || is_closed_) return;
   if (!parts_) {
     parts_ = std::make_unique<Parts>(replica_, context_);
     context_.router().set_upstream(&parts_->forwarder);
-    if (replica_.standby.follows() && !replica_.env.can_reach_source())
+    if (replica_.state.standby.follows() && !replica_.env.can_reach_source())
       log_error(replica_.env.runtime.log, "this member belongs to a standby; start it with --standby-of");
   }
   on_change();
@@ -46,8 +47,8 @@ void Standby::update() {
 }
 
 void Standby::on_change() {
-  if (parts_->seen != replica_.standby) {
-    announce(std::exchange(parts_->seen, replica_.standby));
+  if (parts_->seen != replica_.state.standby) {
+    announce(std::exchange(parts_->seen, replica_.state.standby));
     parts_->forwarder.on_state();
     if (parts_->leader) parts_->leader->on_state();
     update_leader();
@@ -56,14 +57,14 @@ void Standby::on_change() {
 }
 
 void Standby::announce(const StandbyState& before) {
-  const StandbyState& state = replica_.standby;
+  const StandbyState& state = replica_.state.standby;
   Log* const log = replica_.env.runtime.log;
   if (state.source_fenced && !before.source_fenced && before.role == StandbyRole::kPrimary)
     log_warn(log, "the old source has returned and is now fenced; it may have taken writes meanwhile");
   if (state.role == before.role) return;
   log_at(log, state.role == StandbyRole::kBroken ? LogLevel::kError : LogLevel::kInfo, "standby role",
          {{"role", name_of(state.role)},
-          {"revision", replica_.store->revision()},
+          {"revision", replica_.state.store().revision()},
           LogField::if_present("cause", state.cause)});
   if (state.role == StandbyRole::kBroken) {
     context_.calls().for_each_stream([](StreamCall& call) { call.on_health(); });
@@ -71,19 +72,19 @@ void Standby::announce(const StandbyState& before) {
                                standby_is_broken(state));
   }
   if (state.role != StandbyRole::kPrimary || !before.follows()) return;
-  if (state.forced && replica_.store->compacted() > state.promoted_revision) {
+  if (state.forced && replica_.state.store().compacted() > state.promoted_revision) {
     // A watch may be waiting for a revision that only the source had. When it resumes, it is told that this
     // is compacted.
     context_.calls().finish_if(
         [](const Call& call) { return api::is_watch(call.method().id); },
         {api::GrpcCode::kUnavailable, "etcdserver: the revision was bumped; watch again"});
-    replica_.hub->replace_store(*replica_.store);
+    replica_.hub->replace_store(replica_.state.store());
   }
   on_promoted_();
 }
 
 void Standby::update_leader() {
-  const StandbyState& state = replica_.standby;
+  const StandbyState& state = replica_.state.standby;
   // A source that was never verified may be any cluster, so it is not fenced after a forced promotion.
   const bool has_work = state.is_standby() || (!state.source_fenced && state.source_cluster != 0);
   const bool is_wanted =
@@ -135,7 +136,7 @@ std::optional<uint64_t> Standby::foreign_fence() const {
 std::vector<std::string> Standby::problems() const {
   if (!parts_) return {};
   std::vector<std::string> all = parts_->view.problems();
-  if (!replica_.standby.follows()) return all;
+  if (!replica_.state.standby.follows()) return all;
   const std::string cause = outage();
   if (!cause.empty()) all.insert(all.begin(), cause);
   std::map<std::string, uint64_t> foreign;
@@ -162,7 +163,7 @@ void Standby::close() {
 }
 
 void Standby::describe(wire::Arena& arena, api::StandbyResponse* out) const {
-  const StandbyState& state = replica_.standby;
+  const StandbyState& state = replica_.state.standby;
   out->role = name_of(state.role);
   out->cause = state.cause;
   for (const std::string& url : replica_.env.options.standby.urls) out->source_urls.push_back(arena, url);
@@ -174,14 +175,14 @@ void Standby::describe(wire::Arena& arena, api::StandbyResponse* out) const {
   out->source_fenced = parts_ && parts_->view.is_fenced();
   out->source_seen_unix_seconds = parts_ ? parts_->view.seen_unix_s() : 0;
   for (const std::string& problem : problems()) out->problems.push_back(arena, arena.copy(problem));
-  out->has_v2_keys = replica_.v2.nodes() != 0;
+  out->has_v2_keys = replica_.state.v2.nodes() != 0;
   if (!parts_ || !state.is_standby()) return;
   out->source_revision = parts_->forwarder.source_revision();
   out->lag_ms = parts_->forwarder.lag_ns() / kMillisecond;
 }
 
 std::vector<std::string> Standby::why_no_leader() const {
-  const StandbyState& state = replica_.standby;
+  const StandbyState& state = replica_.state.standby;
   if (state.role == StandbyRole::kPrimary) return {};
   if (state.role == StandbyRole::kNone) return {"this cluster is not a standby"};
   if (state.role == StandbyRole::kBroken) return {standby_is_broken(state).text};
@@ -201,7 +202,7 @@ void Standby::promote(const api::StandbyPromoteRequest& request, AskConsent ask_
 
 void Standby::write_metrics(telemetry::MetricsWriter* out) const {
   if (!parts_) return;
-  const StandbyState& state = replica_.standby;
+  const StandbyState& state = replica_.state.standby;
   for (const StandbyRole role :
        {StandbyRole::kFollowing, StandbyRole::kFencing, StandbyRole::kPrimary, StandbyRole::kBroken})
     out->gauge("quorate_standby_role", "1 for the role of a cluster that began as a standby.",
@@ -215,7 +216,7 @@ void Standby::write_metrics(telemetry::MetricsWriter* out) const {
   out->gauge("quorate_standby_lag_seconds", "Time since this member last had all of the source's revisions.",
              static_cast<double>(forwarder.lag_ns()) / kSecond);
   out->gauge("quorate_standby_lag_revisions", "Revisions that the source has reported and this member lacks.",
-             std::max<int64_t>(forwarder.source_revision() - replica_.store->revision(), 0));
+             std::max<int64_t>(forwarder.source_revision() - replica_.state.store().revision(), 0));
   out->gauge("quorate_standby_last_comparison_timestamp_seconds",
              "When the hashes of the standby and its source were last found equal.", state.compared_unix_s);
   out->counter("quorate_standby_forwarded_calls_total", "Clients' calls that were sent to the source.",

@@ -81,7 +81,7 @@ void ApplyQueue::run(uint64_t yielded_ns) {
   const uint64_t last_response = responses_ + (buggify("server: answers leave one by one") ? 1 : group);
   while (fetch_id_ == 0 && !has_yielded_ && !parts_.scheduler.stop_error()) {
     if (sliced_) {
-      if (parts_.store->must_pause_parts()) break;
+      if (parts_.state.store().must_pause_parts()) break;
       apply_slice();
       continue;
     }
@@ -94,7 +94,7 @@ void ApplyQueue::run(uint64_t yielded_ns) {
     if (has_peers && buggify("server: entries are applied later", 500'000)) break;  // at the next tick
     const raft::Entry& next = committed_.front();
     Applier::Needs needs;
-    if (next.type == raft::EntryType::kNormal) needs = parts_.applier->needs(next.data);
+    if (next.type == raft::EntryType::kNormal) needs = parts_.state.applier().needs(next.data);
     if (!needs.records.empty() && !fetch(std::move(needs.records))) return;
     apply_next(needs.slices);
   }
@@ -120,7 +120,8 @@ bool ApplyQueue::fetch(std::vector<mvcc::KeyVersion> versions) {
   auto on_fetched = [this, id = fetch_id_, versions](const mvcc::Store::Fetched& fetched) {
     if (fetch_id_ != id || parts_.scheduler.stop_error()) return;  // a snapshot resets the id
     for (size_t i = 0; i < versions.size(); ++i) {
-      if (fetched.error == mvcc::ReadError::kNone && parts_.applier->resolve(versions[i], fetched.records[i]))
+      if (fetched.error == mvcc::ReadError::kNone &&
+          parts_.state.applier().resolve(versions[i], fetched.records[i]))
         continue;
       return events_.on_state_lost("a record that decides an apply cannot be read: revision " +
                                    std::to_string(versions[i].mod.main) + "/" +
@@ -130,7 +131,7 @@ bool ApplyQueue::fetch(std::vector<mvcc::KeyVersion> versions) {
     if (!is_starting_fetch_) parts_.scheduler.schedule();
   };
   is_starting_fetch_ = true;
-  parts_.store->fetch(std::move(versions), std::move(on_fetched));
+  parts_.state.store().fetch(std::move(versions), std::move(on_fetched));
   is_starting_fetch_ = false;
   return fetch_id_ == 0;
 }
@@ -154,11 +155,11 @@ void ApplyQueue::apply_next(bool in_slices) {
 void ApplyQueue::apply_slice() {
   const raft::Entry& entry = sliced_->entry;
   const Applier::Progress progress =
-      parts_.applier->apply_slice(entry.index, entry.term, entry.data, sliced_->waiter.has_value(),
-                                  &sliced_->outcome, events_.on_keys_changed);
+      parts_.state.applier().apply_slice(entry.index, entry.term, entry.data, sliced_->waiter.has_value(),
+                                         &sliced_->outcome, events_.on_keys_changed);
   // Also after the last slice, because watchers get no events while the next entry is half applied.
   yield();
-  if (progress == Applier::Progress::kRecords) fetch(parts_.applier->wanted());
+  if (progress == Applier::Progress::kRecords) fetch(parts_.state.applier().wanted());
   if (progress != Applier::Progress::kDone) return;
   const std::unique_ptr<Sliced> done = std::move(sliced_);
   record_metrics(done->entry, done->began_ns, done->outcome);
@@ -168,23 +169,24 @@ void ApplyQueue::apply_slice() {
 void ApplyQueue::apply_whole(const raft::Entry& entry, bool has_waiter, Outcome& outcome) {
   if (entry.type == raft::EntryType::kNormal) {
     const uint64_t began_ns = parts_.slow_log.now_ns();
-    const auto changes = parts_.applier->apply(entry.index, entry.term, entry.data, has_waiter,
-                                               parts_.scheduler.now_ns(), &outcome);
+    const auto changes = parts_.state.applier().apply(entry.index, entry.term, entry.data, has_waiter,
+                                                      parts_.scheduler.now_ns(), &outcome);
     record_metrics(entry, began_ns, outcome);
     if (!changes.empty()) events_.on_keys_changed(changes);
     return;
   }
-  if (entry.type == raft::EntryType::kNoOp) return parts_.applier->apply_nothing(entry.index, entry.term);
+  if (entry.type == raft::EntryType::kNoOp)
+    return parts_.state.applier().apply_nothing(entry.index, entry.term);
   while (!config_changes_.empty() && config_changes_.front().index < entry.index) config_changes_.pop_front();
   QUORATE_ASSERT(!config_changes_.empty() && config_changes_.front().index == entry.index,
                  "Raft reports the result of a membership change before it is applied");
-  parts_.applier->apply_change(entry, config_changes_.front().error, &outcome);
+  parts_.state.applier().apply_change(entry, config_changes_.front().error, &outcome);
   config_changes_.pop_front();
   events_.on_members_changed();
 }
 
 void ApplyQueue::finish(const raft::Entry& entry, std::optional<Waiter>& waiter, Outcome& outcome) {
-  log_change(*parts_.log, entry, outcome, *parts_.store);
+  log_change(*parts_.log, entry, outcome, parts_.state.store());
   if (waiter) {
     ++responses_;
     (*waiter)(outcome);

@@ -20,6 +20,7 @@
 #include "server/replication/pipeline/read_barriers.h"
 #include "server/replication/slow_log.h"
 #include "server/state/applier.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server {
 
@@ -32,9 +33,7 @@ class ApplyQueue {
     const MemberHealth& health;
     Proposals& proposals;
     ReadBarriers& reads;
-    // A snapshot replaces these two.
-    const std::unique_ptr<Applier>& applier;
-    const std::unique_ptr<mvcc::Store>& store;
+    ReplicatedState& state;
     SlowLog& slow_log;
     telemetry::NodeMetrics& metrics;
   };
@@ -57,7 +56,7 @@ class ApplyQueue {
   void when_auth_is_applied(Task task);
   // This member leads, and has applied the first entry of its term.
   bool is_established_leader() const { return is_established_leader_; }
-  Index applied() const { return parts_.store->applied(); }
+  Index applied() const { return parts_.state.store().applied(); }
   Proposals::ApplyProgress progress() const;
   uint64_t backlog_bytes() const { return committed_bytes_; }
   bool is_idle() const { return committed_.empty() && !sliced_ && fetch_id_ == 0; }

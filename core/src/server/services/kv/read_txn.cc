@@ -19,16 +19,16 @@ void ReadTxn::serve(UnaryCall& call) {
 
 ReadTxn::ReadTxn(UnaryCall& call, LargeTxnGate::Pass pass)
     : call_(plugin::Ref<UnaryCall>::share(&call)),
-      store_(call.context().store()),
-      view_(store_.view()),
+      store_generation_(call.context().store_generation()),
+      view_(call.context().store().view()),
       pass_(std::move(pass)) {}
 
 LargeTxnGate ReadTxn::gate() const { return LargeTxnGate::for_reads(call_->context().limits()); }
 
 // Returns the continuation of a wait. It does not keep this object.
 LargeTxnGate::Retry ReadTxn::restart() const {
-  return [call = call_, store = &store_](LargeTxnGate::Pass pass) {
-    if (&call->context().store() != store) return call->finish(store_was_replaced());
+  return [call = call_, generation = store_generation_](LargeTxnGate::Pass pass) {
+    if (call->context().store_generation() != generation) return call->finish(store_was_replaced());
     std::make_shared<ReadTxn>(*call, std::move(pass))->start();
   };
 }
@@ -37,7 +37,8 @@ void ReadTxn::start() {
   QUORATE_ASSERT(!execution_, "a restart makes a new object");
   if (!decode_txn(*call_, arena_, &request_)) return;
   if (LargeTxnGate::is_large(request_) && !gate().enter(*call_, pass_, restart())) return;
-  execution_.emplace(*view_, call_->context().lessor(), compared_values_, /*answer=*/true, store_.compacted(),
+  ServiceContext& context = call_->context();
+  execution_.emplace(*view_, context.lessor(), compared_values_, /*answer=*/true, context.store().compacted(),
                      request_, &outcome_);
   run_slice();
 }
@@ -45,20 +46,21 @@ void ReadTxn::start() {
 void ReadTxn::run_slice() {
   if (call_->ended()) return;
   ServiceContext& context = call_->context();
-  if (&context.store() != &store_) return call_->finish(store_was_replaced());
+  if (context.store_generation() != store_generation_) return call_->finish(store_was_replaced());
   switch (execution_->go_on(context.options().apply_slice_keys)) {
     case Execution::Progress::kMore:
       return post_next_slice();
     case Execution::Progress::kRecords:
-      return store_.fetch(execution_->wanted(), [self = shared_from_this()](const mvcc::Fetched& fetched) {
-        self->on_fetched(fetched);
-      });
+      return context.store().fetch(
+          execution_->wanted(),
+          [self = shared_from_this()](const mvcc::Fetched& fetched) { self->on_fetched(fetched); });
     case Execution::Progress::kDone:
       break;
   }
   if (const auto error = execution_->error()) return call_->finish(api::rpc_error(*error));
   // After such a compaction only the view keeps the records that the response needs, and the view ends here.
-  if (store_.compacted() > view_->revision()) return gate().wait_for_permit(*call_, pass_, restart());
+  if (context.store().compacted() > view_->revision())
+    return gate().wait_for_permit(*call_, pass_, restart());
   pass_.grant = {};
   send_txn_response(*call_, std::move(outcome_), std::move(pass_.permit));
 }

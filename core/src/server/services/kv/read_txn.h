@@ -38,7 +38,7 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
   void on_fetched(const mvcc::Fetched& fetched);
 
   const plugin::Ref<UnaryCall> call_;
-  mvcc::Store& store_;  // a snapshot may replace it, which ends the call
+  const uint64_t store_generation_;  // a snapshot that replaces the store ends the call
   const std::shared_ptr<mvcc::Apply> view_;
   wire::Arena arena_;
   api::TxnRequest request_;
