@@ -143,7 +143,9 @@ Status Bootstrap::open_existing() {
     return status.ok() ? open_existing() : status;
   }
   if (!status.ok()) status = replace_state(status, log, &recovered);
-  if (status.ok()) status = open_log(&replica_.wal);
+  std::unique_ptr<wal::Wal> wal;
+  if (status.ok()) status = open_log(&wal);
+  replica_.storage.wal = std::move(wal);
   if (status.ok()) status = restore(std::move(log), recovered);
   if (status.ok()) refresh_identity();
   return status;
@@ -178,14 +180,14 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
     return Status(Code::kCorruption, "the member list in the write-ahead log is malformed");
   if (membership.members().size() != 1 && replica_.env.host.dialer == nullptr)
     return Status(Code::kUnsupported, "a cluster of several members needs a peer transport");
-  replica_.metadata = log.metadata;
-  replica_.wal->require_version(wal_version_for_state(recovered.meta));
+  replica_.storage.metadata = log.metadata;
+  replica_.storage.wal->require_version(wal_version_for_state(recovered.meta));
   if (Status s = replica_.state.load(log.base.members, recovered, replica_.env.now_ns()); !s.ok()) return s;
-  replica_.wal->require_version(wal_version_for_entries(log.entries));
+  replica_.storage.wal->require_version(wal_version_for_entries(log.entries));
   if (forces_) {
     if (Status s = force_new_cluster(&log); !s.ok()) return s;
   }
-  replica_.ids = std::make_unique<api::IdGenerator>(
+  replica_.storage.ids = std::make_unique<api::IdGenerator>(
       MemberId(membership.self), replica_.env.runtime.executor->clock().unix_ns() / 1'000'000);
   restore_raft(std::move(log), recovered);
   return {};
@@ -218,7 +220,7 @@ void Bootstrap::restore_raft(wal::Recovered log, const mvcc::Recovered& recovere
                           // A removed member is not there to confirm that its removal is committed.
                           .commit = index_of_change(log.members),
                           .state_lost = state_lost};
-  replica_.raft = std::make_unique<raft::RaftCore>(raft_options, std::move(restored));
+  replica_.storage.raft = std::make_unique<raft::RaftCore>(raft_options, std::move(restored));
 }
 
 Status Bootstrap::decide_force(const wal::Recovered& log) {
@@ -362,7 +364,7 @@ Status Bootstrap::begin_new_log(const NewLog& new_log) {
 
 Status Bootstrap::renew_log(const LogNote& note) {
   const DataDir& data_dir = replica_.env.data_dir;
-  replica_.wal.reset();
+  replica_.storage.wal.reset();
   if (Status s = put_aside(files(), data_dir.member_directory(), data_dir.wal_directory()); !s.ok()) return s;
   wal::Metadata metadata = note.metadata;
   metadata.config = std::string(kRelearns);
@@ -411,8 +413,8 @@ Status Bootstrap::replay_log(const Status& why, const wal::Recovered& log, mvcc:
 // ---- The identity file
 
 LogNote Bootstrap::identity() const {
-  LogNote note{replica_.metadata,
-               replica_.raft->term(),
+  LogNote note{replica_.storage.metadata,
+               replica_.storage.raft->term(),
                encode_members(replica_.state.membership),
                replica_.env.options.wal_directory,
                started_as(replica_.env.options),

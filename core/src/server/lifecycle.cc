@@ -27,7 +27,7 @@ Compactor::Hooks compactor_hooks(Replica& replica) {
   const auto compact = [&replica](int64_t revision, UniqueFunction<void(bool)> done) {
     const api::CompactionRequest request{.revision = revision};
     auto shared = std::make_shared<UniqueFunction<void(bool)>>(std::move(done));
-    auto error = replica.proposals->propose(
+    auto error = replica.replication.proposals->propose(
         encode_entry(EntryKind::kCompaction, wire::encode_to_string(request),
                      auth::system_identity(replica.state.auth)),
         [shared](Outcome& outcome) {
@@ -36,9 +36,10 @@ Compactor::Hooks compactor_hooks(Replica& replica) {
     if (error) (*shared)(false);
   };
   const CompactionSamplesFile file(replica.env.runtime, replica.env.data_dir.member_directory(),
-                                   replica.metadata.node_id);
+                                   replica.storage.metadata.node_id);
   return {[&replica] {
-            return replica.apply_queue->is_established_leader() && !replica.state.standby.is_standby();
+            return replica.replication.apply_queue->is_established_leader() &&
+                   !replica.state.standby.is_standby();
           },
           [&replica] { return replica.state.store().revision(); }, compact,
           std::bind_front(&CompactionSamplesFile::load, file),
@@ -89,12 +90,12 @@ Server::~Server() {
   replica_.hub.reset();
   replica_.snapshots.reset();
   bootstrap_.cancel_join();
-  replica_.leader_client.reset();
-  replica_.cluster.reset();
-  replica_.pipeline.reset();
-  replica_.apply_queue.reset();
-  replica_.proposals.reset();
-  replica_.reads.reset();
+  replica_.replication.leader_client.reset();
+  replica_.replication.cluster.reset();
+  replica_.replication.pipeline.reset();
+  replica_.replication.apply_queue.reset();
+  replica_.replication.proposals.reset();
+  replica_.replication.reads.reset();
 }
 
 Status Server::open() {
@@ -143,9 +144,9 @@ void Server::begin() {
       begin();
     });
   }
-  replica_.cluster->begin();
+  replica_.replication.cluster->begin();
   repair_.ask_for_snapshot();
-  replica_.scheduler->schedule();
+  replica_.replication.scheduler->schedule();
   gate_.catch_up();
   housekeeping();
   compactor_->start();
@@ -165,10 +166,10 @@ void Server::drain(Task done) {
 
 // A leader transfers leadership first and serves until that is done, so that no election is needed.
 void Server::transfer_leadership() {
-  const MemberId target = replica_.member_health->successor();
+  const MemberId target = replica_.replication.member_health->successor();
   const uint64_t deadline_ns = replica_.env.now_ns() + replica_.env.options.election_ms * 1'000'000;
   const bool moves =
-      target && replica_.cluster->transfer(target, deadline_ns, [this](bool) { finish_locks(); });
+      target && replica_.replication.cluster->transfer(target, deadline_ns, [this](bool) { finish_locks(); });
   if (!moves) finish_locks();
 }
 
@@ -186,9 +187,10 @@ namespace {
 // them, but not beyond the deadline: the disk may hang.
 void finish_log(Replica& replica, TimerId& timer, uint64_t deadline_ns, Task done) {
   // Seals the log's last batch, so that damage to it cannot look like a torn tail later.
-  if (replica.wal) replica.wal->idle_mark();
-  if (!replica.wal || replica.status.is_joining() || replica.status.has_failed() ||
-      replica.cluster->alone() || replica.wal->idle() || replica.env.now_ns() >= deadline_ns)
+  if (replica.storage.wal) replica.storage.wal->idle_mark();
+  if (!replica.storage.wal || replica.status.is_joining() || replica.status.has_failed() ||
+      replica.replication.cluster->alone() || replica.storage.wal->idle() ||
+      replica.env.now_ns() >= deadline_ns)
     return replica.env.runtime.executor->post(std::move(done));
   timer = replica.env.runtime.executor->at(replica.env.now_ns() + kSecond / 1000,
                                            [&replica, &timer, deadline_ns, done = std::move(done)]() mutable {
@@ -201,9 +203,9 @@ void finish_log(Replica& replica, TimerId& timer, uint64_t deadline_ns, Task don
 void Server::end_calls(uint64_t deadline_ns) {
   replica_.status.begin_stop();
   permit_exit();
-  if (!replica_.status.is_joining() && !replica_.status.has_failed() && !replica_.cluster->alone() &&
-      !replica_.member_health->is_out_of_space())
-    replica_.vote_guard->persist();
+  if (!replica_.status.is_joining() && !replica_.status.has_failed() &&
+      !replica_.replication.cluster->alone() && !replica_.replication.member_health->is_out_of_space())
+    replica_.replication.vote_guard->persist();
   // Streams, locks and elections end now; other calls get their response.
   context_.calls().finish_if(
       [](const Call& call) {
@@ -230,10 +232,11 @@ Status Server::close() {
   monitor_.close();
   standby_.close();
   bootstrap_.cancel_join();
-  if (replica_.pipeline) replica_.pipeline->stop(api::rpc_error(api::Error::kStopped));
+  if (replica_.replication.pipeline)
+    replica_.replication.pipeline->stop(api::rpc_error(api::Error::kStopped));
   if (replica_.snapshots) replica_.snapshots->stop();
-  if (replica_.leader_client) replica_.leader_client->stop();
-  if (replica_.cluster) replica_.cluster->stop(api::rpc_error(api::Error::kStopped));
+  if (replica_.replication.leader_client) replica_.replication.leader_client->stop();
+  if (replica_.replication.cluster) replica_.replication.cluster->stop(api::rpc_error(api::Error::kStopped));
   if (leases_) leases_->stop();
   for (TimerId timer : {housekeeping_timer_, drain_timer_}) replica_.env.runtime.executor->cancel(timer);
   context_.calls().stop();
@@ -243,7 +246,7 @@ Status Server::close() {
   Status status = replica_.state.has_store() ? replica_.state.store().close() : Status();
   repair_.close();
   replica_.snapshots.reset();
-  replica_.wal.reset();
+  replica_.storage.wal.reset();
   replica_.env.data_dir.close();
   return status;
 }

@@ -54,14 +54,14 @@ void write_identity(const Replica& replica, MetricsWriter* out) {
   if (membership.self != 0) out->gauge("etcd_server_id", "This member's id.", 1, {{"server_id", self}});
   out->gauge("quorate_member_info", "This member's name.", 1, {{"name", replica.env.options.name}});
   out->gauge("etcd_server_has_leader", "1 if a leader is known.",
-             !replica.status.is_joining() && replica.raft->leader());
+             !replica.status.is_joining() && replica.storage.raft->leader());
   out->gauge("etcd_server_is_leader", "1 if this member leads.",
-             !replica.status.is_joining() && replica.raft->is_leader());
+             !replica.status.is_joining() && replica.storage.raft->is_leader());
   out->gauge("quorate_leader_priority", "This member's --leader-priority.",
              replica.env.options.leader_priority);
   if (!replica.status.is_joining()) {
     for (const auto& [id, obstacle, wait_ns] :
-         replica.member_health->preference().preferred(replica.env.now_ns()))
+         replica.replication.member_health->preference().preferred(replica.env.now_ns()))
       out->gauge("quorate_preferred_leader_wait_seconds",
                  "The least time until this leader hands over to a voter of higher priority.",
                  (wait_ns + 999'999'999) / 1'000'000'000,
@@ -89,11 +89,11 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
   out->counter("etcd_server_heartbeat_send_failures_total", "Heartbeats sent an interval or more late.",
                m.late_heartbeats);
   out->gauge("etcd_server_proposals_committed_total", "The commit index.",
-             replica.raft->commit_index().value);
+             replica.storage.raft->commit_index().value);
   out->gauge("etcd_server_proposals_applied_total", "The applied index.",
              replica.state.store().applied().value);
   out->gauge("etcd_server_proposals_pending", "Proposals that await their outcome.",
-             replica.proposals->size());
+             replica.replication.proposals->size());
   out->counter("etcd_server_proposals_failed_total", "Proposals refused, lost, timed out or cancelled.",
                m.failed_proposals);
   out->counter("etcd_server_read_indexes_failed_total", "Linearizable reads that got no read index in time.",
@@ -104,7 +104,7 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
                m.slow_applies);
   out->gauge("etcd_debugging_auth_revision", "The revision of users and roles.",
              replica.state.auth.revision());
-  out->gauge("quorate_raft_term", "The current term.", replica.raft->term().value);
+  out->gauge("quorate_raft_term", "The current term.", replica.storage.raft->term().value);
   for (size_t kind = 0; kind < m.applied.size(); ++kind) {
     const std::string op = operation_name(kind);
     m.applied[kind].duration.for_each([&](const Histogram& histogram, Label success) {
@@ -112,18 +112,19 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
                      {{"op", op}, success, {"version", op.starts_with("V2") ? "v2" : "v3"}});
     });
   }
-  const wal::Stats wal = replica.wal->stats();
+  const wal::Stats wal = replica.storage.wal->stats();
   out->histogram("etcd_disk_wal_fsync_duration_seconds", "Time to sync the WAL.", m.wal.sync_duration);
   out->histogram("etcd_disk_wal_write_duration_seconds", "Time to write a WAL batch.", m.wal.write_duration);
   out->gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.", wal.bytes_written);
   out->gauge("quorate_wal_size_bytes", "Disk space of the WAL's segments and spares.", wal.bytes_on_disk);
   out->gauge("quorate_wal_retained_bytes", "Old WAL segments that are kept for members that are behind.",
              wal.retained_bytes);
-  out->gauge("quorate_disk_full", "1 while the disk of the WAL or of the engine is full.",
-             replica.appender->is_full() || replica.member_health->facts().engine_is_full);
+  out->gauge(
+      "quorate_disk_full", "1 while the disk of the WAL or of the engine is full.",
+      replica.replication.appender->is_full() || replica.replication.member_health->facts().engine_is_full);
   out->gauge("quorate_data_directory_lost",
              "1 while the member's directory or that of its WAL is moved or deleted.",
-             replica.member_health->facts().directory_is_lost);
+             replica.replication.member_health->facts().directory_is_lost);
 }
 
 void write_store(const Replica& replica, ServiceContext& context, MetricsWriter* out) {
@@ -145,7 +146,7 @@ void write_store(const Replica& replica, ServiceContext& context, MetricsWriter*
   out->gauge("etcd_disk_defrag_inflight", "1 during a defragmentation.", store.is_compacting_engine());
   out->gauge("etcd_server_quota_backend_bytes", "The storage quota; negative: none.", quota.limit());
   out->gauge("quorate_quota_used_bytes", "What counts against the storage quota.", quota.used());
-  const DiskHealth& health = replica.member_health->disks();
+  const DiskHealth& health = replica.replication.member_health->disks();
   for (const DiskHealth::Disk* disk : {&health.wal(), &health.engine()})
     out->gauge("quorate_disk_delay_seconds", "The longest wait for the disk in the last few seconds.",
                static_cast<double>(disk->delay_ns) / 1e9, {{"disk", disk->label}});
@@ -186,7 +187,7 @@ void write_leases_and_watches(const Replica& replica, MetricsWriter* out) {
 }
 
 void write_peers(const Replica& replica, MetricsWriter* out) {
-  peer::Peers* peers = replica.cluster->peers();
+  const peer::Peers* peers = replica.replication.cluster->peers();
   if (peers == nullptr) return;
   for (const MemberId other :
        peers->conflicts().lasting(replica.env.options.election_ms * 1'000'000ull, replica.env.now_ns()))

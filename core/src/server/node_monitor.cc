@@ -21,7 +21,7 @@ telemetry::NodeStatus NodeMonitor::status() const {
     for (const Alarms::Alarm& alarm : alarms)
       status.alarms.emplace_back(alarm.type == api::AlarmType::kCorrupt ? "CORRUPT" : "NOSPACE");
   for (const auto& [id, log] : replica_.state.membership.removed()) status.removed.push_back(id);
-  status.leader = replica_.status.is_joining() ? 0 : replica_.raft->leader().value;
+  status.leader = replica_.status.is_joining() ? 0 : replica_.storage.raft->leader().value;
   status.has_leader = status.leader != 0;
   status.auth_enabled = replica_.state.auth.enabled();
   status.is_learner = replica_.state.is_learner();
@@ -39,9 +39,10 @@ void NodeMonitor::probe(Probe probe, ProbeDone done) {
   // A member that fetches its first snapshot is alive: a restart would only begin the transfer again.
   if (probe == Probe::kSerializableRead)
     return done(context_.local_reads().are_allowed() ? std::string() : member_is_behind().text);
-  if (replica_.member_health->facts().directory_is_lost) return done(directory_is_gone().text);
-  if (replica_.member_health->is_leaderless()) return done(api::rpc_error(api::Error::kNoLeader).text);
-  if (replica_.member_health->is_unready()) return done(member_is_behind().text);
+  if (replica_.replication.member_health->facts().directory_is_lost) return done(directory_is_gone().text);
+  if (replica_.replication.member_health->is_leaderless())
+    return done(api::rpc_error(api::Error::kNoLeader).text);
+  if (replica_.replication.member_health->is_unready()) return done(member_is_behind().text);
   if (const std::string outage = context_.standby().outage(); !outage.empty()) return done(outage);
   await_read_index(std::move(done));
 }

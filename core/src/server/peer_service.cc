@@ -66,38 +66,42 @@ void PeerService::answer_as_leader(const AskCall& call, Cluster::Answered done) 
 }
 
 LeaderAnswer PeerService::log_end() const {
-  const raft::RaftCore& core = *replica_.raft;
+  const raft::RaftCore& core = *replica_.storage.raft;
   return {LeaderAnswer::Kind::kDone, {}, static_cast<int64_t>(core.term().value), core.log().last().index};
 }
 
 // The member that asks may not vote, so it does not count towards the quorum that confirms the read index.
 void PeerService::confirm_log_end(Cluster::Answered done) {
-  replica_.reads->wait([this, done = std::move(done)](const std::optional<api::RpcError>& error) mutable {
-    done(!error && replica_.raft->is_leader() ? log_end()
-                                              : LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
-  });
+  replica_.replication.reads->wait(
+      [this, done = std::move(done)](const std::optional<api::RpcError>& error) mutable {
+        done(!error && replica_.storage.raft->is_leader()
+                 ? log_end()
+                 : LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
+      });
 }
 
 // Makes the log longer than `index`, or moves it some way there, with entries that change nothing.
 void PeerService::extend_log(Index index) {
   constexpr uint64_t kMaxEntries = 10'000;
-  const Index last = replica_.raft->log().last().index;
+  const Index last = replica_.storage.raft->log().last().index;
   for (uint64_t n = last > index ? 0 : std::min(index - last, kMaxEntries) + 1; n > 0; --n) {
-    if (replica_.proposals->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion),
-                                    [](Outcome&) {}))
+    if (replica_.replication.proposals->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion),
+                                                [](Outcome&) {}))
       return;
   }
 }
 
 // The member's recovery target has changed, or what it remembers of the others' logs.
 void PeerService::store_note(const std::string& note) {
-  replica_.metadata.config = note;
+  replica_.storage.metadata.config = note;
   wal::Batch batch;
-  batch.metadata = replica_.metadata;
-  const bool settled = replica_.stamp->is_copy() && !replica_.vote_guard->is_unchecked_copy();
-  replica_.wal->append(std::move(batch), [this, settled](const plugin::Status& status, const wal::Appended&) {
-    if (settled && status.ok()) replica_.stamp->adopt();
-  });
+  batch.metadata = replica_.storage.metadata;
+  const bool settled =
+      replica_.replication.stamp->is_copy() && !replica_.replication.vote_guard->is_unchecked_copy();
+  replica_.storage.wal->append(std::move(batch),
+                               [this, settled](const plugin::Status& status, const wal::Appended&) {
+                                 if (settled && status.ok()) replica_.replication.stamp->adopt();
+                               });
 }
 
 }  // namespace quorate::server

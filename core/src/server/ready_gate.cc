@@ -21,13 +21,13 @@ void ReadyGate::catch_up() {
 }
 
 void ReadyGate::first_read(uint64_t attempt) {
-  replica_.reads->wait([this, attempt](const std::optional<api::RpcError>& error) {
+  replica_.replication.reads->wait([this, attempt](const std::optional<api::RpcError>& error) {
     if (replica_.status.is_halted() || attempt != attempts_) return;
     if (error) return first_read(attempt);
     replica_.state.tokens.confirm(replica_.env.now_ns());
-    if (replica_.cluster->alone()) return on_caught_up();
+    if (replica_.replication.cluster->alone()) return on_caught_up();
     // The log may be of another history with the same terms and indexes. Equal state hashes rule that out.
-    replica_.apply_queue->when_applied(replica_.state.store().applied(), [this, attempt] {
+    replica_.replication.apply_queue->when_applied(replica_.state.store().applied(), [this, attempt] {
       repair_.self_check().compare_now(replica_.state.store().applied(), replica_.state.store().state_hash(),
                                        replica_.env.now_ns(), [this, attempt] {
                                          if (!replica_.status.is_halted() && attempt == attempts_)
@@ -45,7 +45,7 @@ void ReadyGate::on_caught_up() {
   replica_.env.runtime.executor->cancel(std::exchange(early_timer_, 0));
   context_.local_reads().release({});
   if (publishing_ == 0) publish_self();
-  if (publishing_ == 0 && !replica_.cluster->alone()) mark_start();
+  if (publishing_ == 0 && !replica_.replication.cluster->alone()) mark_start();
   root_setup_.start();
   maybe_ready();
 }
@@ -63,16 +63,16 @@ void ReadyGate::arm_early_timer() {
   early_timer_ = executor.at(replica_.env.now_ns() + kLeaderWaitNs, [this] {
     early_timer_ = 0;
     // These watches came before it was known how far behind the member is.
-    if (replica_.member_health->must_refuse_streams()) {
+    if (replica_.replication.member_health->must_refuse_streams()) {
       context_.calls().finish_if([](const Call& call) { return api::is_watch(call.method().id); },
                                  member_is_behind());
     }
     // While no client is admitted, client libraries use the other members. That is better where this member
     // has a leader and much to apply, or is cut off from members that may have one.
-    if (replica_.member_health->must_proxy() ||
-        (!replica_.raft->leader() && !replica_.cluster->others_may_lead()))
+    if (replica_.replication.member_health->must_proxy() ||
+        (!replica_.storage.raft->leader() && !replica_.replication.cluster->others_may_lead()))
       admit_clients();
-    const bool readable = replica_.metadata.config != kRelearns && !may_lack_writes();
+    const bool readable = replica_.storage.metadata.config != kRelearns && !may_lack_writes();
     context_.local_reads().allow(readable);
     std::optional<api::RpcError> error;
     if (!context_.local_reads().are_served())
@@ -85,7 +85,7 @@ void ReadyGate::arm_early_timer() {
 // After a crash the engine is behind the log. The entries in between may have been acknowledged, and without
 // a leader it is unknown which of them are committed.
 bool ReadyGate::may_lack_writes() const {
-  const raft::RaftLog& log = replica_.raft->log();
+  const raft::RaftLog& log = replica_.storage.raft->log();
   const Index applied = replica_.state.store().applied();
   if (applied < log.base().index) return true;
   for (Index i = applied + 1; i <= log.last().index; i = i + 1) {
@@ -125,7 +125,7 @@ void ReadyGate::publish_self() {
   MemberInfo info = *known;
   info.name = replica_.env.options.name;
   info.client_urls = replica_.env.options.client_urls;
-  info.node_id = replica_.metadata.node_id;
+  info.node_id = replica_.storage.metadata.node_id;
   if (info == *known) return;
   ++publishing_;
   const auto done = [this](bool published) {
@@ -141,10 +141,10 @@ void ReadyGate::publish_self() {
       maybe_ready();
     });
   };
-  const auto error = replica_.proposals->propose(encode_entry(EntryKind::kPublish, encode_member(info)),
-                                                 [this, done](Outcome& outcome) {
-                                                   if (!replica_.status.is_halted()) done(!outcome.error);
-                                                 });
+  const auto error = replica_.replication.proposals->propose(
+      encode_entry(EntryKind::kPublish, encode_member(info)), [this, done](Outcome& outcome) {
+        if (!replica_.status.is_halted()) done(!outcome.error);
+      });
   if (error) done(false);
 }
 
@@ -155,8 +155,8 @@ void ReadyGate::publish_version() {
     --publishing_;
     maybe_ready();
   };
-  const auto error = replica_.proposals->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion),
-                                                 [done](Outcome&) { done(); });
+  const auto error = replica_.replication.proposals->propose(
+      encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion), [done](Outcome&) { done(); });
   if (error) done();
 }
 
@@ -165,8 +165,8 @@ void ReadyGate::publish_version() {
 // written since (promises.h). Nothing waits for it.
 void ReadyGate::mark_start() {
   if (const MemberInfo* self = replica_.state.membership.find(replica_.state.membership.self))
-    (void)replica_.proposals->propose(encode_entry(EntryKind::kPublish, encode_member(*self)),
-                                      [](Outcome&) {});
+    (void)replica_.replication.proposals->propose(encode_entry(EntryKind::kPublish, encode_member(*self)),
+                                                  [](Outcome&) {});
 }
 
 // After --force-new-cluster the member is not ready before the engine has synced the removals: a start
@@ -174,7 +174,7 @@ void ReadyGate::mark_start() {
 void ReadyGate::drop_members(const OpenResult& opened) {
   if (opened.dropped_members.members().empty() || std::exchange(drop_proposed_, true)) return;
   ++publishing_;
-  const auto error = replica_.proposals->propose(
+  const auto error = replica_.replication.proposals->propose(
       encode_entry(EntryKind::kForgetMembers, encode_forgotten(opened.dropped_members, opened.shared_log)),
       [this](Outcome& outcome) {
         if (replica_.status.is_halted()) return;

@@ -32,17 +32,18 @@ void StateRepair::assemble(Index replay_until, const std::string& damaged_store)
                              .bytes_per_second = replica_.env.options.snapshot_bytes_per_second};
   replica_.snapshots = std::make_unique<Snapshots>(replica_.env.runtime, replica_.env.data_dir,
                                                    std::move(snapshots), snapshot_hooks());
-  const auto config = [this]() -> const raft::Config& { return replica_.raft->config(); };
+  const auto config = [this]() -> const raft::Config& { return replica_.storage.raft->config(); };
   const auto call = [this](MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns,
                            peer::Reply reply) {
-    replica_.cluster->peers()->call(to, method, std::move(request), deadline_ns, std::move(reply));
+    replica_.replication.cluster->peers()->call(to, method, std::move(request), deadline_ns,
+                                                std::move(reply));
   };
   const MemberId self(replica_.state.membership.self);
   self_check_ = std::make_unique<SelfCheck>(
       replica_.env.runtime, self,
       SelfCheck::Hooks{config, call, [this](Verdict verdict, Index index) { on_verdict(verdict, index); },
                        [this](MemberId member, int64_t offset_ms) {
-                         replica_.cluster->peers()->on_clock_offset(member, offset_ms);
+                         replica_.replication.cluster->peers()->on_clock_offset(member, offset_ms);
                        }});
   contents_check_ = std::make_unique<ContentsCheck>(
       replica_.env.runtime, self,
@@ -60,7 +61,7 @@ void StateRepair::close() {
 
 void StateRepair::on_proof(const mvcc::Proof& proof) {
   ++replica_.env.metrics->scrubbed_ranges;
-  if (contents_check_ && !replica_.cluster->alone() && !replica_.status.is_stopping())
+  if (contents_check_ && !replica_.replication.cluster->alone() && !replica_.status.is_stopping())
     contents_check_->compare(proof);
 }
 
@@ -72,7 +73,7 @@ void StateRepair::on_synced(Index index) {
 
 // A power cut may have brought back quarantined files that an earlier run had deleted.
 void StateRepair::on_ready() {
-  if (!replay_until_ && !replica_.vote_guard->is_recovering() && replica_.status.is_state_good())
+  if (!replay_until_ && !replica_.replication.vote_guard->is_recovering() && replica_.status.is_state_good())
     drop_damaged();
 }
 
@@ -104,11 +105,11 @@ Snapshots::Hooks StateRepair::snapshot_hooks() {
   hooks.base_members = [this] { return replica_.state.base_members(); };
   hooks.offer = [this](MemberId member, const raft::SnapshotMeta& meta) { offer_snapshot(member, meta); };
   hooks.refuse = [this](MemberId member) {
-    replica_.raft->report_snapshot(member, false);
-    replica_.scheduler->schedule();
+    replica_.storage.raft->report_snapshot(member, false);
+    replica_.replication.scheduler->schedule();
   };
   hooks.wants = [this](MemberId member) {
-    const raft::Leader* leader = replica_.raft->as_leader();
+    const raft::Leader* leader = replica_.storage.raft->as_leader();
     if (leader == nullptr) return false;
     if (auto at = helping_.find(member);
         at != helping_.end() && replica_.env.now_ns() - at->second < kHelpPatience)
@@ -116,14 +117,17 @@ Snapshots::Hooks StateRepair::snapshot_hooks() {
     auto at = leader->members.find(member);
     return at != leader->members.end() && at->second.state == raft::ProgressState::kSnapshot;
   };
-  hooks.needs_hash = [this](MemberId member) { return !replica_.cluster->verifies_digest(member); };
+  hooks.needs_hash = [this](MemberId member) {
+    return !replica_.replication.cluster->verifies_digest(member);
+  };
   hooks.call = [this](MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns,
                       peer::Reply done) {
-    replica_.cluster->peers()->call_bulk(to, method, std::move(request), deadline_ns, std::move(done));
+    replica_.replication.cluster->peers()->call_bulk(to, method, std::move(request), deadline_ns,
+                                                     std::move(done));
   };
   hooks.failed = [this](const raft::SnapshotOffer& offer) {
-    replica_.raft->snapshot_failed(offer.from, offer.snapshot);
-    replica_.scheduler->schedule();
+    replica_.storage.raft->snapshot_failed(offer.from, offer.snapshot);
+    replica_.replication.scheduler->schedule();
   };
   hooks.install = [this](Received received) { install(std::move(received)); };
   hooks.store_events = hooks_.store_events;
@@ -133,17 +137,17 @@ Snapshots::Hooks StateRepair::snapshot_hooks() {
 // The core offers to those whose log has a gap; others have asked.
 void StateRepair::offer_snapshot(MemberId member, const raft::SnapshotMeta& meta) {
   if (helping_.contains(member)) {
-    replica_.cluster->send({member, raft::InstallSnapshot{replica_.raft->term(), meta}});
-    replica_.cluster->flush();
+    replica_.replication.cluster->send({member, raft::InstallSnapshot{replica_.storage.raft->term(), meta}});
+    replica_.replication.cluster->flush();
   }
-  replica_.raft->offer_snapshot(member, meta);
-  replica_.retention->pin(replica_.snapshots->pinned());
-  replica_.scheduler->schedule();
+  replica_.storage.raft->offer_snapshot(member, meta);
+  replica_.replication.retention->pin(replica_.snapshots->pinned());
+  replica_.replication.scheduler->schedule();
 }
 
 void StateRepair::install(Received received) {
-  if (!replica_.raft->install_snapshot(received.meta)) {
-    replica_.scheduler->schedule();
+  if (!replica_.storage.raft->install_snapshot(received.meta)) {
+    replica_.replication.scheduler->schedule();
     return replica_.snapshots->discard(std::move(received.store), std::move(received.directory));
   }
   // Reads that are under way are of a state that is gone, and so are answers that leave bit by bit.
@@ -157,7 +161,7 @@ void StateRepair::install(Received received) {
                     "etcdserver: the request was executed, but a snapshot replaced the data before the "
                     "response was sent"});
 
-  replica_.wal->require_version(wal_version_for_state(received.recovered.meta));
+  replica_.storage.wal->require_version(wal_version_for_state(received.recovered.meta));
   const Status status =
       replica_.state.replace({std::move(received.store), received.directory}, received.members,
                              received.recovered, replica_.env.now_ns(), &replaced_.emplace_back());
@@ -165,7 +169,7 @@ void StateRepair::install(Received received) {
   replica_.hub->replace_store(replica_.state.store());
   self_check_->reset();
   replica_.status.end_deferred_repair();
-  replica_.pipeline->install({received.meta, replica_.state.store_directory(), received.members});
+  replica_.replication.pipeline->install({received.meta, replica_.state.store_directory(), received.members});
   ++replica_.env.metrics->installed_snapshots;
   hooks_.on_installed();
   if (replica_.status.is_state_good()) return;
@@ -214,7 +218,7 @@ void StateRepair::rebuild(std::string_view why, Index index) {
   ++replica_.env.metrics->repairs;
   replica_.status.begin_rebuild();
   announce_health(index);
-  replica_.raft->rebuild();
+  replica_.storage.raft->rebuild();
   ask_for_snapshot();
 }
 
@@ -223,18 +227,19 @@ void StateRepair::on_contradicted() {
   constexpr std::string_view kText =
       "the leader lacks entries that this member knows to be committed: acknowledged writes may be lost. "
       "Was the disk of another member rolled back, or were the others restored from a backup?";
-  const bool told = std::exchange(contradicted_in_, replica_.raft->term()) == replica_.raft->term();
+  const bool told =
+      std::exchange(contradicted_in_, replica_.storage.raft->term()) == replica_.storage.raft->term();
   if (!replica_.status.is_rebuilding()) return rebuild(kText, replica_.state.store().applied());
   if (!told) log_error(replica_.env.runtime.log, kText);
 }
 
 // A connected voter that has had the data: a joining member publishes its name only after its snapshot.
 bool StateRepair::has_source() const {
-  if (!replica_.cluster) return false;
-  if (replica_.raft->leader() && !replica_.raft->is_leader()) return true;
+  if (!replica_.replication.cluster) return false;
+  if (replica_.storage.raft->leader() && !replica_.storage.raft->is_leader()) return true;
   for (const auto& [id, info] : replica_.state.membership.members()) {
     if (id == replica_.state.membership.self || info.is_learner || info.name.empty()) continue;
-    if (replica_.cluster->connected_since_ns(MemberId(id)) != 0) return true;
+    if (replica_.replication.cluster->connected_since_ns(MemberId(id)) != 0) return true;
   }
   return false;
 }
@@ -283,58 +288,62 @@ void StateRepair::announce_health(Index index) {
 
 void StateRepair::ask_for_snapshot() {
   // It may have been stopped after the snapshot, and before it had everything.
-  const bool lost_log = replica_.metadata.config == kRelearns &&
-                        (replica_.raft->config().voters.empty() || replica_.vote_guard->has_lost_log());
-  if (replica_.status.is_halted() || (!replica_.raft->rebuilding() && !lost_log)) return;
+  const bool lost_log =
+      replica_.storage.metadata.config == kRelearns &&
+      (replica_.storage.raft->config().voters.empty() || replica_.replication.vote_guard->has_lost_log());
+  if (replica_.status.is_halted() || (!replica_.storage.raft->rebuilding() && !lost_log)) return;
   replica_.env.runtime.executor->cancel(timer_);
-  const bool listens = replica_.vote_guard->awaits_peers();
+  const bool listens = replica_.replication.vote_guard->awaits_peers();
   timer_ =
       replica_.env.runtime.executor->at(replica_.env.now_ns() + (listens ? kAskSoon : kAskAgain), [this] {
         timer_ = 0;
         ask_for_snapshot();
       });
   // Again and again: the others may not have been able to take over.
-  if (const MemberId target = replica_.member_health->successor())
-    replica_.cluster->transfer(target, replica_.env.now_ns() + kSecond, [](bool) {});
+  if (const MemberId target = replica_.replication.member_health->successor())
+    replica_.replication.cluster->transfer(target, replica_.env.now_ns() + kSecond, [](bool) {});
   // Who has lost its log asks also while it gets a snapshot: until it knows how much it has to get back, it
   // does not vote, and the next one may be lost meanwhile.
   if (listens || (replica_.snapshots->fetching() && !lost_log)) return;
   const std::string log =
-      lost_log ? std::string(kRelearns) + " " + std::to_string(replica_.raft->durable_index().value)
-               : std::to_string(replica_.raft->log().base().index.value);
-  replica_.leader_client->ask({Question::kSnapshot, replica_.state.membership.self, log},
-                              replica_.env.now_ns() + kAskAgain, true, [this](const LeaderAnswer& answer) {
-                                if (answer.kind != LeaderAnswer::Kind::kDone) return;
-                                const Term term(static_cast<uint64_t>(answer.number));
-                                replica_.vote_guard->on_leader_log_end({term, answer.index});
-                                if (term >= replica_.raft->term()) ask_to_be_passed({answer.index, term});
-                              });
+      lost_log ? std::string(kRelearns) + " " + std::to_string(replica_.storage.raft->durable_index().value)
+               : std::to_string(replica_.storage.raft->log().base().index.value);
+  replica_.replication.leader_client->ask(
+      {Question::kSnapshot, replica_.state.membership.self, log}, replica_.env.now_ns() + kAskAgain, true,
+      [this](const LeaderAnswer& answer) {
+        if (answer.kind != LeaderAnswer::Kind::kDone) return;
+        const Term term(static_cast<uint64_t>(answer.number));
+        replica_.replication.vote_guard->on_leader_log_end({term, answer.index});
+        if (term >= replica_.storage.raft->term()) ask_to_be_passed({answer.index, term});
+      });
 }
 
 // What is committed never goes back, here or in Raft. So a member of another history, which has committed
 // more than the leader holds, can take no snapshot before that one's log has grown; and it may have no
 // clients.
 void StateRepair::ask_to_be_passed(raft::RaftLog::Position leaders) {
-  const Index commit = replica_.raft->commit_index();
+  const Index commit = replica_.storage.raft->commit_index();
   if (leaders.index > commit ||
-      (leaders.index == commit && replica_.raft->log().term_at(commit) == leaders.term))
+      (leaders.index == commit && replica_.storage.raft->log().term_at(commit) == leaders.term))
     return;
-  replica_.leader_client->ask({Question::kPass, commit.value, {}}, replica_.env.now_ns() + kAskAgain, false,
-                              [](const LeaderAnswer&) {});
+  replica_.replication.leader_client->ask({Question::kPass, commit.value, {}},
+                                          replica_.env.now_ns() + kAskAgain, false,
+                                          [](const LeaderAnswer&) {});
 }
 
 // This member leads, and `member` has asked, and said from where on it has a log. Who has lost it is sent a
 // snapshot as soon as the core knows that what it once acknowledged is not there any more.
 void StateRepair::on_snapshot_request(MemberId member, std::string_view log) {
-  if (member == MemberId(replica_.state.membership.self) || !replica_.raft->config().is_member(member))
+  if (member == MemberId(replica_.state.membership.self) ||
+      !replica_.storage.raft->config().is_member(member))
     return;
   const bool lost_log = log.starts_with(kRelearns);
   if (lost_log) log.remove_prefix(std::min(log.size(), kRelearns.size() + 1));
   Index known;
   std::from_chars(log.data(), log.data() + log.size(), known.value);  // an older version says nothing
   if (lost_log) {
-    replica_.raft->log_lost(member, known);
-    return replica_.scheduler->schedule();
+    replica_.storage.raft->log_lost(member, known);
+    return replica_.replication.scheduler->schedule();
   }
   helping_[member] = replica_.env.now_ns();
   replica_.snapshots->need(member, known);

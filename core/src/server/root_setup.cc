@@ -69,8 +69,8 @@ void RootSetup::step() {
   auto error = admin_.require_protocol(peer::kAuthVersion, "users and roles");
   if (!error) {
     // Without an identity, so that it is refused if it arrives after authentication was enabled.
-    error = replica_.proposals->propose(encode_entry(EntryKind::kAuthChange, *change),
-                                        [this](Outcome&) { step_later(); });
+    error = replica_.replication.proposals->propose(encode_entry(EntryKind::kAuthChange, *change),
+                                                    [this](Outcome&) { step_later(); });
   }
   if (!error) return;
   if (std::exchange(last_error_, error->text) != error->text)

@@ -29,10 +29,11 @@ Pipeline::Events Server::pipeline_events() {
       standby_.update();
     }
     replica_.snapshots->led_by(role.leader);
-    replica_.cluster->on_role(role);
+    replica_.replication.cluster->on_role(role);
   };
   events.on_flushed = [this] {
-    if (!replica_.status.is_stopping()) replica_.stamp->keep_young(replica_.raft->durable_index());
+    if (!replica_.status.is_stopping())
+      replica_.replication.stamp->keep_young(replica_.storage.raft->durable_index());
   };
   events.need_snapshot = [this](MemberId member, Index least) { replica_.snapshots->need(member, least); };
   events.snapshot_offer = [this](const raft::SnapshotOffer& offer) { replica_.snapshots->fetch(offer); };
@@ -48,22 +49,23 @@ ApplyQueue::Events Server::apply_events() {
     standby_.update();
   };
   events.on_state_lost = [this](const std::string& why) {
-    is_only_voter(*replica_.raft) ? fatal(why) : repair_.rebuild(why, replica_.state.store().applied());
+    is_only_voter(*replica_.storage.raft) ? fatal(why)
+                                          : repair_.rebuild(why, replica_.state.store().applied());
   };
   events.on_members_changed = [this] {
     on_members_changed();
     wal::Batch batch;
     batch.members = encode_changed_members(replica_.state.membership, replica_.state.store().applied());
-    replica_.wal->append(std::move(batch), [](const Status&, const wal::Appended&) {});
+    replica_.storage.wal->append(std::move(batch), [](const Status&, const wal::Appended&) {});
   };
   events.on_applied = [this](const raft::Entry& entry) {
     if (replica_.state.auth.generation() != auth_generation_) on_auth_changed();
     standby_.on_applied();
-    if (!replica_.cluster->alone()) {
+    if (!replica_.replication.cluster->alone()) {
       repair_.self_check().applied(entry.index, replica_.state.store().state_hash());
       if (gate_.caught_up()) context_.storage_quota().on_applied(entry);
     }
-    replica_.pipeline->on_applied(entry.index);
+    replica_.replication.pipeline->on_applied(entry.index);
   };
   return events;
 }
@@ -71,7 +73,8 @@ ApplyQueue::Events Server::apply_events() {
 mvcc::Store::Events Server::store_events() {
   mvcc::Store::Events events;
   events.on_synced = [this](Index index) {
-    if (replica_.pipeline && !replica_.env.engine_is_volatile()) replica_.pipeline->on_synced(index);
+    if (replica_.replication.pipeline && !replica_.env.engine_is_volatile())
+      replica_.replication.pipeline->on_synced(index);
     repair_.on_synced(index);
     gate_.on_synced(index);
     wake_writers();
@@ -83,7 +86,7 @@ mvcc::Store::Events Server::store_events() {
         repair_.on_damage(what + " (storage-" + replica_.env.options.engine_name + ")");
     });
   };
-  events.on_parts_may_go_on = [this] { replica_.scheduler->schedule(); };
+  events.on_parts_may_go_on = [this] { replica_.replication.scheduler->schedule(); };
   events.on_proof = [this](const mvcc::Proof& proof) { repair_.on_proof(proof); };
   events.on_engine = [this](mvcc::EngineState state, const std::string& why) {
     const char* what = state == mvcc::EngineState::kHealthy   ? "the storage engine works again"
@@ -101,12 +104,12 @@ mvcc::Store::Events Server::store_events() {
 
 // The engine holds less that is not synced, or is in another state.
 void Server::wake_writers() {
-  if (replica_.proposals) replica_.proposals->postponed().wake();
+  if (replica_.replication.proposals) replica_.replication.proposals->postponed().wake();
   context_.limits().rewrite_waiters->wake();
 }
 
 void Server::on_members_changed() {
-  replica_.cluster->members_changed();
+  replica_.replication.cluster->members_changed();
   bootstrap_.update_identity();
   if (replica_.state.membership.removed().contains(replica_.state.membership.self)) on_removed();
 }
@@ -138,8 +141,8 @@ void Server::on_removed() {
 
 void Server::housekeeping() {
   const uint64_t now = replica_.env.now_ns();
-  replica_.member_health->sample_disks();
-  replica_.proposals->postponed().wake();  // a disk may no longer count as blocked
+  replica_.replication.member_health->sample_disks();
+  replica_.replication.proposals->postponed().wake();  // a disk may no longer count as blocked
   context_.router().tick();
   directory_monitor_.tick();
   repair_.tick();
@@ -157,12 +160,13 @@ void Server::housekeeping() {
   leases_->tick();
   sweep_v2_keys();
   standby_.tick();
-  replica_.wal->idle_mark();
-  if (!replica_.cluster->alone()) {
+  replica_.storage.wal->idle_mark();
+  if (!replica_.replication.cluster->alone()) {
     repair_.self_check().tick(now);
-    replica_.stamp->allow();
-    if (!replica_.status.is_stopping()) replica_.stamp->keep_young(replica_.raft->durable_index());
-    replica_.retention->pin(replica_.snapshots->pinned());
+    replica_.replication.stamp->allow();
+    if (!replica_.status.is_stopping())
+      replica_.replication.stamp->keep_young(replica_.storage.raft->durable_index());
+    replica_.replication.retention->pin(replica_.snapshots->pinned());
   }
   housekeeping_timer_ = replica_.env.runtime.executor->at(now + kHousekeeping, [this] { housekeeping(); });
 }
@@ -171,15 +175,17 @@ void Server::housekeeping() {
 void Server::permit_exit() const {
   std::atomic<uint64_t>* const until_ns = replica_.env.host.may_exit_until_ns;
   if (until_ns == nullptr) return;
-  if (replica_.status.is_stopping() || replica_.cluster->alone())
+  if (replica_.status.is_stopping() || replica_.replication.cluster->alone())
     *until_ns = UINT64_MAX;
   else
-    *until_ns = replica_.member_health->others_can_serve() ? replica_.env.now_ns() + 2 * kHousekeeping : 0;
+    *until_ns = replica_.replication.member_health->others_can_serve()
+                    ? replica_.env.now_ns() + 2 * kHousekeeping
+                    : 0;
 }
 
 void Server::end_stalled_calls() {
-  const DiskHealth& health = replica_.member_health->disks();
-  if (!replica_.member_health->must_end_calls()) return;
+  const DiskHealth& health = replica_.replication.member_health->disks();
+  if (!replica_.replication.member_health->must_end_calls()) return;
   context_.calls().for_each([&](Call& call) {
     const api::MethodId id = call.method().id;
     if (id == api::MethodId::kLeaseKeepAlive || id == api::MethodId::kHealthWatch ||
@@ -197,10 +203,11 @@ void Server::end_stalled_calls() {
 void Server::confirm_tokens() {
   const uint64_t now = replica_.env.now_ns();
   if (!gate_.caught_up() || confirming_tokens_) return;
-  if (!replica_.state.auth.enabled() || replica_.cluster->alone()) return replica_.state.tokens.confirm(now);
+  if (!replica_.state.auth.enabled() || replica_.replication.cluster->alone())
+    return replica_.state.tokens.confirm(now);
   if (!replica_.state.tokens.needs_confirmation(now) || replica_.status.is_halted()) return;
   confirming_tokens_ = true;
-  replica_.reads->wait([this, now](const std::optional<api::RpcError>& error) {
+  replica_.replication.reads->wait([this, now](const std::optional<api::RpcError>& error) {
     confirming_tokens_ = false;
     if (!error) replica_.state.tokens.confirm(now);
   });
@@ -208,13 +215,13 @@ void Server::confirm_tokens() {
 
 // The entry carries this leader's time, so every member removes the same keys.
 void Server::sweep_v2_keys() {
-  if (sweeping_v2_keys_ || replica_.state.v2.nodes() == 0 || !replica_.apply_queue->is_established_leader() ||
-      replica_.status.is_stopping())
+  if (sweeping_v2_keys_ || replica_.state.v2.nodes() == 0 ||
+      !replica_.replication.apply_queue->is_established_leader() || replica_.status.is_stopping())
     return;
   const uint64_t now = replica_.env.runtime.executor->clock().unix_ns();
   if (!replica_.state.v2.has_expired(now)) return;
   sweeping_v2_keys_ = true;
-  const auto error = replica_.proposals->propose(
+  const auto error = replica_.replication.proposals->propose(
       encode_entry(EntryKind::kV2Expire, std::to_string(now)),
       [this, now](Outcome& outcome) {
         sweeping_v2_keys_ = false;
@@ -229,7 +236,8 @@ void Server::sweep_v2_keys() {
 void Server::fatal(const std::string& why) {
   if (replica_.status.has_failed()) return;
   replica_.status.fail();
-  if (replica_.pipeline) replica_.pipeline->stop(api::rpc_error(api::Error::kStopped));
+  if (replica_.replication.pipeline)
+    replica_.replication.pipeline->stop(api::rpc_error(api::Error::kStopped));
   if (events_.on_fatal) events_.on_fatal(why);
 }
 

@@ -95,7 +95,7 @@ class Server final : public Node {
   NodeMonitor monitor_{replica_, context_, repair_};
   Standby standby_{replica_, context_, [this] { leases_->take_over(); }};
   DirectoryMonitor directory_monitor_{replica_.env.runtime, [this](const std::string& error) {
-                                        replica_.appender->set_directory_error(error);
+                                        replica_.replication.appender->set_directory_error(error);
                                       }};
   std::unique_ptr<Compactor> compactor_;
   const uint64_t started_ns_ = replica_.env.now_ns();

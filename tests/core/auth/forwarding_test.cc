@@ -78,7 +78,7 @@ TEST_F(Forwarding, ANewLeaderWritesNothingForATokenOfAnOldPassword) {
   rig.kill(leader);
   std::vector<CallRef> puts;
   for (const size_t i : {(leader + 1) % 3, (leader + 2) % 3}) {
-    ASSERT_LT(replica(i).state.store().applied(), replica(follower).raft->log().last().index);
+    ASSERT_LT(replica(i).state.store().applied(), replica(follower).storage.raft->log().last().index);
     member = i;
     puts.push_back(open(admin, Id::kKVPut));
     puts.back()->write(wire::encode_to_buffer(api::PutRequest{.key = "a", .value = "v"}));
@@ -93,7 +93,9 @@ TEST_F(Forwarding, ANewLeaderWritesNothingForATokenOfAnOldPassword) {
 TEST_F(Forwarding, ADeposedLeaderJudgesNoChangeOfMembersByItsOwnUsers) {
   rig.member(leader).machine->pause();
   const size_t third = (leader + 2) % 3;
-  ASSERT_TRUE(wait([&] { return replica(follower).raft->is_leader() || replica(third).raft->is_leader(); }));
+  ASSERT_TRUE(wait([&] {
+    return replica(follower).storage.raft->is_leader() || replica(third).storage.raft->is_leader();
+  }));
   member = follower;
   change_password("admin");
   for (const size_t i : {follower, third}) rig.net.block(rig.member(i).name, rig.member(leader).name);
@@ -158,7 +160,7 @@ TEST_F(Forwarding, ABackupIsCurrentOrFails) {
 
   rig.kill(leader);
   rig.kill((leader + 2) % 3);
-  ASSERT_TRUE(wait([&] { return !replica(follower).raft->leader(); }));
+  ASSERT_TRUE(wait([&] { return !replica(follower).storage.raft->leader(); }));
   EXPECT_EQ(save(root), "");
   EXPECT_PRED2(has, rig.logs(), "saving a snapshot without a leader");
 }
@@ -186,7 +188,7 @@ TEST_F(Forwarding, AProxiedStreamAtARecoveredMemberEndsWithItsPermission) {
   ASSERT_TRUE(wait([&] { return !stream->messages.empty(); }));
   rig.member(follower).files->set_part_quota("", 0);
   rig.time.run_for(8 * kSecond);
-  ASSERT_FALSE(stream->ended || replica(follower).member_health->must_proxy()) << stream->text;
+  ASSERT_FALSE(stream->ended || replica(follower).replication.member_health->must_proxy()) << stream->text;
   set_root_role("admin", false);
   ASSERT_TRUE(wait([&] { return stream->ended; }, 60 * kSecond));
   EXPECT_EQ(stream->text, kDenied);

@@ -209,7 +209,7 @@ TEST_P(Table, EveryMethodAgainstEveryCaller) {
     if (method.id != Id::kAuthDisable) check(method, {"root"});
   }
   ASSERT_EQ(rig.leader(), leader);
-  ASSERT_EQ(replica(door).member_health->must_proxy(), is_full());
+  ASSERT_EQ(replica(door).replication.member_health->must_proxy(), is_full());
   member = GetParam() == Door::kLearner ? leader : door;
   EXPECT_EQ(as(root, Id::kAuthDisable, api::AuthDisableRequest()), "");
   member = door;

@@ -101,7 +101,8 @@ TEST_F(CatchUpTest, TheLogGoesWithTheMember) {
 
 TEST_F(CatchUpTest, TheLogGoesWithTheLeadership) {
   ASSERT_NO_FATAL_FAILURE(fall_behind());
-  const api::MoveLeaderRequest request{.targetID = server(leader).member_health->successor().value};
+  const api::MoveLeaderRequest request{.targetID =
+                                           server(leader).replication.member_health->successor().value};
   (void)ask<api::MoveLeaderResponse>(leader, "/etcdserverpb.Maintenance/MoveLeader", request);
   ASSERT_EQ(last_code, api::GrpcCode::kOk) << last_text;
   expect_freed(kSecond);
@@ -120,7 +121,7 @@ TEST_F(CatchUpTest, TheLogGoesWhenTheMemberStallsAfterItsSnapshot) {
   // The leader learns of the installation and has read nothing yet.
   rig.member(leader).machine->hold(Lane::kRead);
   rig.member(learner).machine->resume();
-  const raft::Progress& progress = server(leader).raft->as_leader()->members.at(MemberId(added));
+  const raft::Progress& progress = server(leader).storage.raft->as_leader()->members.at(MemberId(added));
   ASSERT_TRUE(runs_until([&] { return progress.reading; })) << rig.logs();
   rig.kill(learner);
   rig.member(leader).machine->release(Lane::kRead);
@@ -185,8 +186,8 @@ TEST_F(CatchUpWithOneVoterTest, TheLeaderWaitsForALearnerThatAppliesSlowly) {
   ASSERT_TRUE(runs_until([&] { return snapshots() == 1; })) << rig.logs();
   rig.member(learner).machine->hold(Lane::kRead);
   rig.time.run_for(10 * kSecond);
-  EXPECT_GT(server(learner).raft->log().bytes(), 32 * kMiB);
-  EXPECT_LT(server(learner).raft->log().bytes(), 45 * kMiB) << "of 52";
+  EXPECT_GT(server(learner).storage.raft->log().bytes(), 32 * kMiB);
+  EXPECT_LT(server(learner).storage.raft->log().bytes(), 45 * kMiB) << "of 52";
   rig.member(learner).machine->release(Lane::kRead);
   expect_caught_up();
   EXPECT_EQ(snapshots(), 1u);

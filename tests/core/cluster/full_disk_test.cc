@@ -23,8 +23,8 @@ class NoRoomTest : public RigTest {
     high = (leader + 2) % rig.size();
     if (id(high) < id(low)) std::swap(low, high);
   }
-  MemberId id(size_t i) { return server(i).raft->id(); }
-  bool is_full(size_t i) { return server(i).member_health->is_out_of_space(); }
+  MemberId id(size_t i) { return server(i).storage.raft->id(); }
+  bool is_full(size_t i) { return server(i).replication.member_health->is_out_of_space(); }
 
   // Takes the room from their disks, and writes until they have noticed.
   void fill(const std::vector<size_t>& members, const char* part) {
@@ -67,8 +67,8 @@ TEST_F(NoRoomTest, TheLeadGoesToWhoHasRoomAndStaysThere) {
 // The leader may not have heard yet that it is full.
 TEST_F(NoRoomTest, AFullMemberDoesNotTakeTheLead) {
   fill({low}, kEngine);
-  ASSERT_TRUE(server(leader).raft->transfer_leadership(id(low)));
-  server(leader).scheduler->schedule();
+  ASSERT_TRUE(server(leader).storage.raft->transfer_leadership(id(low)));
+  server(leader).replication.scheduler->schedule();
   EXPECT_FALSE(runs_until([&] { return rig.leader() != leader; }, 2 * kSecond)) << rig.logs();
   EXPECT_TRUE(put(high, "key", "after")) << last_text;
 }
@@ -113,8 +113,8 @@ TEST_F(NoRoomTest, TheLeadersOwnLimitsDoNotApplyToAProxiedRequest) {
   }
   start_all();
   if (rig.leader() == low) {
-    ASSERT_TRUE(server(low).raft->transfer_leadership(id(leader)));
-    server(low).scheduler->schedule();
+    ASSERT_TRUE(server(low).storage.raft->transfer_leadership(id(leader)));
+    server(low).replication.scheduler->schedule();
     ASSERT_TRUE(runs_until([&] { return rig.leader() == leader; }));
   }
   ASSERT_TRUE(put(low, "key", "connected")) << last_text;
@@ -175,10 +175,10 @@ TEST_F(NoRoomTest, WhereNobodyHasRoomOneLeadsOn) {
   rig.time.run_for(5 * kSecond);
   const size_t leads = rig.leader();
   ASSERT_LT(leads, rig.size()) << rig.logs();
-  const Term term = server(leads).raft->term();
+  const Term term = server(leads).storage.raft->term();
   for (int i = 0; i < 80; ++i) {
     ASSERT_EQ(get(i % rig.size(), "key"), "before") << last_text << "\n" << rig.logs();
-    ASSERT_EQ(server(leads).raft->term(), term) << rig.logs();
+    ASSERT_EQ(server(leads).storage.raft->term(), term) << rig.logs();
     rig.time.run_for(kSecond / 2);
   }
   EXPECT_FALSE(put(leads, "key", "after"));
@@ -232,7 +232,7 @@ class NoRoomForASnapshotTest : public NoRoomTest {
     leave_room();
     ASSERT_TRUE(rig.start(fresh).ok());
     ASSERT_TRUE(runs_until([&] {
-      return rig.member(fresh).joined() && server(fresh).member_health->lacks_snapshot_space();
+      return rig.member(fresh).joined() && server(fresh).replication.member_health->lacks_snapshot_space();
     })) << rig.logs();
   }
   // For some of it. What failed before and was deleted still counts, since no directory was synced.

@@ -133,10 +133,11 @@ class Losses {
     const size_t leader = rig_.leader();
     if (leader == rig_.size()) return false;
     for (size_t i = 0; i < rig_.size(); ++i) {
-      const raft::RaftCore& raft = *server(i).raft;
-      if (raft.leader() != server(leader).raft->id()) return false;
-      if (raft.applied_index() < server(leader).raft->commit_index()) return false;
-      if (server(i).cluster->connected_voters(rig_.member(i).machine->now()) != rig_.size()) return false;
+      const raft::RaftCore& raft = *server(i).storage.raft;
+      if (raft.leader() != server(leader).storage.raft->id()) return false;
+      if (raft.applied_index() < server(leader).storage.raft->commit_index()) return false;
+      if (server(i).replication.cluster->connected_voters(rig_.member(i).machine->now()) != rig_.size())
+        return false;
     }
     return true;
   }

@@ -40,7 +40,7 @@ class LeaseCheckpoints : public RigTest {
   }
   void propose(const lease::Checkpoint& checkpoint) {
     std::optional<bool> applied;
-    ASSERT_FALSE(server(leader()).proposals->propose(
+    ASSERT_FALSE(server(leader()).replication.proposals->propose(
         server::encode_entry(server::EntryKind::kLeaseCheckpoint,
                              lease::encode_checkpoints({&checkpoint, 1})),
         [&](server::Outcome& outcome) { applied = !outcome.error; }, /*as_leader=*/true));
@@ -182,7 +182,7 @@ TEST_F(LeaseCheckpoints, ManyLeasesTakeSeveralEntries) {
   constexpr int64_t kLeases = 2500;
   for (int64_t id = 1; id <= kLeases; ++id) {
     const std::string grant = wire::encode_to_string(api::LeaseGrantRequest{.TTL = 100, .ID = id});
-    ASSERT_FALSE(server(leader()).proposals->propose(
+    ASSERT_FALSE(server(leader()).replication.proposals->propose(
         server::encode_entry(server::EntryKind::kLeaseGrant, grant), [](server::Outcome&) {},
         /*as_leader=*/true));
   }

@@ -49,7 +49,7 @@ class LockHolder : public RigTest, public testing::WithParamInterface<bool> {
   void isolate_follower() {
     block_to_follower();
     for (const size_t i : {leader, other}) rig.net.block(rig.member(follower).name, rig.member(i).name);
-    ASSERT_TRUE(runs_until([&] { return !server(follower).raft->leader(); }));
+    ASSERT_TRUE(runs_until([&] { return !server(follower).storage.raft->leader(); }));
   }
   void reconnect() {
     rig.net.unblock_all();
@@ -99,7 +99,7 @@ TEST_P(LockHolder, AStopRemovesAKeyWhoseWriteIsInFlight) {
   remove("m/1");
   const int64_t before = server(other).state.store().revision();
   const CallRef second = send(follower, 2);
-  ASSERT_TRUE(runs_until([&] { return server(follower).proposals->size() != 0; }));
+  ASSERT_TRUE(runs_until([&] { return server(follower).replication.proposals->size() != 0; }));
   ASSERT_TRUE(rig.stop(follower, kSecond));
   EXPECT_TRUE(runs_until([&] { return server(other).state.store().revision() == before + 2; }));
   EXPECT_FALSE(second->ok());

@@ -531,7 +531,7 @@ TEST_F(MembershipTest, WhoHasTheMostIsSaidAtTheStart) {
   const size_t one = (rig.leader() + 1) % 3, behind = (rig.leader() + 2) % 3;
   rig.kill(behind);
   ASSERT_TRUE(put(one, "key", "late"));
-  const raft::RaftLog& log = server(one).raft->log();
+  const raft::RaftLog& log = server(one).storage.raft->log();
   const std::string end =
       "the write-ahead log was read{\"last-term\":" + std::to_string(log.last().term.value) +
       ",\"last-index\":" + std::to_string(log.last().index.value) + "}";

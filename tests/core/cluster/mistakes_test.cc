@@ -61,13 +61,14 @@ class MistakesTest : public RigTest {
     }
     rig.time.run_for(8 * kSecond);
     ASSERT_EQ(rig.leader(), 0u);
-    const Index before = server(0).raft->log().last().index;
+    const Index before = server(0).storage.raft->log().last().index;
     const auto call = rig.client().call(rig.member(0).client_url, method, request, 10 * kSecond);
-    ASSERT_TRUE(runs_until([&] { return server(0).raft->log().last().index > before; })) << call->text;
+    ASSERT_TRUE(runs_until([&] { return server(0).storage.raft->log().last().index > before; }))
+        << call->text;
     rig.kill(peer);
     rig.time.run_for(kSecond / 10);
-    ASSERT_EQ(server(0).raft->log().at(before + 1).type, raft::EntryType::kConfChange);
-    ASSERT_EQ(server(0).raft->commit_index(), before);
+    ASSERT_EQ(server(0).storage.raft->log().at(before + 1).type, raft::EntryType::kConfChange);
+    ASSERT_EQ(server(0).storage.raft->commit_index(), before);
   }
   void start_single() {
     rig.member(0).options.initial_cluster.resize(1);
@@ -265,11 +266,11 @@ TEST_F(MistakesTest, NewMembersAreNotForced) {
 TEST_F(MistakesTest, FollowersWithoutADirectoryMakeNoQuorum) {
   start_all();
   const size_t leader = rig.leader(), one = (leader + 1) % 3, other = (leader + 2) % 3;
-  server(one).appender->set_directory_error("gone");
+  server(one).replication.appender->set_directory_error("gone");
   EXPECT_TRUE(put(one, "key", "the others store it")) << last_text;
-  server(other).appender->set_directory_error("gone");
+  server(other).replication.appender->set_directory_error("gone");
   EXPECT_FALSE(put(leader, "key", "one copy"));
-  server(one).appender->set_directory_error("");
+  server(one).replication.appender->set_directory_error("");
   EXPECT_TRUE(put(leader, "key", "two copies")) << last_text;
 }
 

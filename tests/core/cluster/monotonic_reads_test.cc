@@ -20,7 +20,7 @@ class MonotonicReads : public RigTest {
     rig.member(sick_).files->fail(
         {.op = FileOp::kWrite, .path_part = "/wal/", .repeated = true, .code = plugin::Code::kNoSpace});
     const std::string filler(50'000, 'f');
-    for (int i = 0; i < 1000 && !server(sick_).member_health->must_proxy(); ++i)
+    for (int i = 0; i < 1000 && !server(sick_).replication.member_health->must_proxy(); ++i)
       ASSERT_TRUE(put(leader_, "filler", filler));
     revision_ = put_through_sick("new");
     ASSERT_LT(server(sick_).state.store().revision(), revision_);

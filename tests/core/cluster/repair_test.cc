@@ -384,7 +384,7 @@ TEST_F(RepairTest, WhoLostItsLogVotesForNobodyFromTheFirstMoment) {
   }
   ASSERT_TRUE(rig.start(one).ok());
   rig.time.run_for(kSecond / 1000);  // less than a tick
-  raft::RaftCore& core = *server(one).raft;
+  raft::RaftCore& core = *server(one).storage.raft;
   MemberId other;
   for (const auto& [id, info] : server(one).state.membership.members()) {
     if (id != server(one).state.membership.self) other = MemberId(id);
@@ -466,13 +466,13 @@ TEST_F(RepairTest, WhoStopsWhileItRelearnsVotesAgain) {
   const size_t one = stop_one();
   rig.member(one).files->flip_bit(wal_file(one), 16384 + 100, 3);
   ASSERT_TRUE(rig.start(one).ok());
-  ASSERT_TRUE(runs_until([&] { return !server(one).raft->config().voters.empty(); })) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return !server(one).storage.raft->config().voters.empty(); })) << rig.logs();
   rig.time.run_for(kSecond / 500);  // it is on the disk; less than a tick
-  ASSERT_TRUE(server(one).vote_guard->is_recovering());
+  ASSERT_TRUE(server(one).replication.vote_guard->is_recovering());
   rig.kill(one);
   ASSERT_TRUE(rig.start(one).ok());
   ASSERT_TRUE(runs_until([&] { return rig.member(one).ready; })) << rig.logs();
-  EXPECT_TRUE(runs_until([&] { return !server(one).vote_guard->is_recovering(); }, 5 * kSecond))
+  EXPECT_TRUE(runs_until([&] { return !server(one).replication.vote_guard->is_recovering(); }, 5 * kSecond))
       << rig.logs();
   rig.kill(rig.leader());
   EXPECT_TRUE(put(one, "after", "x")) << last_text << rig.logs();
@@ -606,7 +606,7 @@ TEST_F(RepairTest, ALeaderWithoutAStateGivesWayInTheEnd) {
   const std::string large(50'000, 'v');
   const auto write = rig.client().call(rig.member(one).client_url, "/etcdserverpb.KV/Put",
                                        api::PutRequest{.key = "later", .value = large}, 10 * kSecond);
-  ASSERT_TRUE(runs_until([&] { return server(one).raft->log().last().index > last; })) << write->text;
+  ASSERT_TRUE(runs_until([&] { return server(one).storage.raft->log().last().index > last; })) << write->text;
   node(one).self_check().applied(last, server(one).state.store().state_hash() ^ 1);
   ASSERT_TRUE(runs_until([&] { return !server(one).status.is_state_good(); })) << rig.logs();
   rig.time.run_for(kSecond + kSecond / 2);

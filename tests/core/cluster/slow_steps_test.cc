@@ -167,8 +167,8 @@ TEST_F(SlowStepsOfFive, ADistantMemberRecoversFromACopiedDisk) {
   rig.member(copied).files->copy_in_place();
   set_round_trip(520 * kMs);
   ASSERT_TRUE(rig.start(copied).ok());
-  ASSERT_TRUE(runs_until([&] { return server(copied).vote_guard->is_unchecked_copy(); }));
-  EXPECT_TRUE(runs_until([&] { return !server(copied).vote_guard->is_recovering(); }));
+  ASSERT_TRUE(runs_until([&] { return server(copied).replication.vote_guard->is_unchecked_copy(); }));
+  EXPECT_TRUE(runs_until([&] { return !server(copied).replication.vote_guard->is_recovering(); }));
 }
 
 TEST_F(SlowSteps, ALeaderDoesNotResignOverSyncsThatFitTheElectionTimeout) {

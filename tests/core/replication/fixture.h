@@ -36,7 +36,7 @@ class ComponentTest : public testing::Test {
   ~ComponentTest() override {
     executor.kill();
     mvcc::Store::retire(std::move(data->store))();
-    data->wal.reset();
+    data->storage.wal.reset();
     executor.kill();
   }
 
@@ -160,7 +160,7 @@ class ComponentTest : public testing::Test {
   plugin::Ref<test::PluginHost> host = plugin::make<test::PluginHost>(files.get(), log.get());
   plugin::Ref<plugin::Engine> engine;
   std::unique_ptr<Replica> data = open();
-  raft::RaftCore& raft = *data->raft;
+  raft::RaftCore& raft = *data->storage.raft;
   const MemberId other = api::member_id({"http://b:1"}, data->env.options.cluster_token);
   const MemberId third = api::member_id({"http://c:1"}, data->env.options.cluster_token);
 
@@ -175,7 +175,7 @@ class ComponentTest : public testing::Test {
                         scheduler.on_drained();
                       }};
   ReadBarriers reads{{scheduler, raft, *data->env.metrics, kTimeoutNs}};
-  LogAppender appender{{scheduler, log.get(), raft, *data->wal, [] { return true; },
+  LogAppender appender{{scheduler, log.get(), raft, *data->storage.wal, [] { return true; },
                         [this] { results.emplace_back("base"); },
                         [this](const std::string& why) { results.push_back(why); }}};
   LeaderClient leader{{executor, raft, [this](MemberId id) { return id != raft.id(); },
@@ -184,7 +184,7 @@ class ComponentTest : public testing::Test {
                          calls.push_back({lane, to, std::move(request), std::move(reply)});
                        },
                        [](const AskCall&, LeaderClient::Done done) { done({.number = 99}); }}};
-  MemberHealth health{{executor.clock(), data->env.options, raft, data->state, *data->wal, appender,
+  MemberHealth health{{executor.clock(), data->env.options, raft, data->state, *data->storage.wal, appender,
                        data->snapshots, [](MemberId) { return true; }},
                       DiskHealth(log.get(), kSec, "wal", "engine")};
   Proposals proposals{{scheduler, raft, health, leader, 100'000, kTimeoutNs, 1000,

@@ -44,15 +44,15 @@ TEST_F(LogAppenderTest, AFailedSyncIsFatal) {
 TEST_F(LogAppenderTest, NothingIsReleasedUntilASnapshotsBaseIsDurable) {
   follow();
   replicate(put_entry("a"));
-  const Index released = data->wal->released();
+  const Index released = data->storage.wal->released();
   ASSERT_TRUE(raft.install_snapshot({Index(50), raft.term(), raft.config()}));
   appender.expect_base({Index(50), raft.term(), data->state.base_members(), "next"});
   appender.on_engine_synced(Index(50));
-  EXPECT_EQ(data->wal->released(), released);
+  EXPECT_EQ(data->storage.wal->released(), released);
   drain();
   EXPECT_EQ(results, Results{"base"});
   appender.on_engine_synced(Index(50));
-  EXPECT_EQ(data->wal->released(), Index(50));
+  EXPECT_EQ(data->storage.wal->released(), Index(50));
 }
 
 }  // namespace

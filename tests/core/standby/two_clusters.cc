@@ -86,7 +86,9 @@ void TwoClusters::restore_source(const std::string& snapshot) {
 
 size_t TwoClusters::leader(size_t first) {
   const auto find = [&] { return rig.leader(first, first + 3); };
-  require(wait([&] { return find() < kMembers && replica(find()).apply_queue->is_established_leader(); }),
+  require(wait([&] {
+            return find() < kMembers && replica(find()).replication.apply_queue->is_established_leader();
+          }),
           "no leader");
   return find();
 }

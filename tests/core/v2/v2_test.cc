@@ -242,9 +242,9 @@ TEST_F(V2Cluster, AFollowerWithAFullDiskAsksTheLeader) {
   FaultFiles& files = *rig.member(follower).files;
   files.set_quota(files.used());
   const std::string value(8 << 10, 'v');
-  for (int i = 0; i < 1500 && !replica(follower).member_health->must_proxy(); ++i)
+  for (int i = 0; i < 1500 && !replica(follower).replication.member_health->must_proxy(); ++i)
     rig.call(leader, "/etcdserverpb.KV/Put", api::PutRequest{.key = "big", .value = value});
-  ASSERT_TRUE(replica(follower).member_health->must_proxy());
+  ASSERT_TRUE(replica(follower).replication.member_health->must_proxy());
   EXPECT_EQ(set(follower, "/a"), "");
   EXPECT_EQ(replica(leader).state.v2.nodes(), 1u);
 }
@@ -260,7 +260,7 @@ TEST_F(V2Cluster, AWriteIsAuthorizedAgainWhenItIsApplied) {
     const plugin::Buffer entry =
         server::encode_entry(server::EntryKind::kV2Write, v2::encode(v2::Request{action, path}),
                              auth::encode_identity({.principal = {.name = "ann"}}));
-    EXPECT_FALSE(replica(rig.leader()).proposals->propose(entry, [&](server::Outcome& outcome) {
+    EXPECT_FALSE(replica(rig.leader()).replication.proposals->propose(entry, [&](server::Outcome& outcome) {
       result = outcome.error ? outcome.error->text : "";
     }));
     EXPECT_TRUE(wait([&] { return result.has_value(); }));

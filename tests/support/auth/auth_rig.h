@@ -150,9 +150,9 @@ class AuthTest : public testing::Test {
     member = rig.leader();
     rig.member(i).files->set_part_quota("/wal/", rig.member(i).files->used("/wal/"));
     const std::string large(30'000, 'x');
-    for (int n = 0; n < 200 && !replica(i).member_health->must_proxy(); ++n)
+    for (int n = 0; n < 200 && !replica(i).replication.member_health->must_proxy(); ++n)
       ASSERT_EQ(as(root, Id::kKVPut, api::PutRequest{.key = "fill", .value = large}), "");
-    ASSERT_TRUE(replica(i).member_health->must_proxy());
+    ASSERT_TRUE(replica(i).replication.member_health->must_proxy());
   }
   // The fourth member.
   void add_member(bool is_learner) {

@@ -29,7 +29,7 @@ class Scenario {
   // What went wrong first. Empty: nothing.
   std::string run() {
     if (!start()) return "the cluster did not start";
-    const Term term = replica(0).raft->term();
+    const Term term = replica(0).storage.raft->term();
     write_cold_keys();
     for (const int64_t id : {kAbandoned, kRenewed})
       call(any_member(), "Lease/LeaseGrant", api::LeaseGrantRequest{.TTL = ttl_, .ID = id});
@@ -52,7 +52,7 @@ class Scenario {
     is_over_ = true;
     finish_calls();
     for (size_t i = 0; i < rig_.size(); ++i) {
-      if (replica(i).raft->term() != term) fail("there was an election");
+      if (replica(i).storage.raft->term() != term) fail("there was an election");
     }
     // Three replays of 4,000 records at 5 ms each take a minute.
     if (!rig_.time.run_until([this] { return events_ == watches_ * light_writes_; }, 120 * kSecond))

@@ -145,7 +145,9 @@ class Crossing {
       s_.fail("the operation does not end");
     await_rounds();
   }
-  bool proxies() { return s_.sick().running() && s_.replica(Scene::kSick).member_health->must_proxy(); }
+  bool proxies() {
+    return s_.sick().running() && s_.replica(Scene::kSick).replication.member_health->must_proxy();
+  }
   void run_some_events() {
     const uint64_t event = s_.rig.time.events() + s_.dice.heavy(20, 6);
     run_until([&] { return s_.rig.time.events() >= event; }, kSec);

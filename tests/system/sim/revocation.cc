@@ -56,8 +56,9 @@ void Revocation::count_down(int steps) {
     return;
   }
   last_allowed_ = replica.state.store().revision();
-  ++(*counts_)[replica.member_health->must_proxy() ? "auth: token revoked at a member that proxies"
-                                                   : "auth: token revoked"];
+  ++(*counts_)[replica.replication.member_health->must_proxy()
+                   ? "auth: token revoked at a member that proxies"
+                   : "auth: token revoked"];
 }
 
 }  // namespace quorate::sim

@@ -74,12 +74,13 @@ class Scenario {
   void move_directories_away_and_back() {
     start_writers(4, 100, 100 * kMs);
     for (int round = 0; round < 8; ++round) {
-      server::LogAppender& appender = *replica(round == 0 ? leader_ : dice_.below(rig_.size())).appender;
+      server::LogAppender& appender =
+          *replica(round == 0 ? leader_ : dice_.below(rig_.size())).replication.appender;
       appender.set_directory_error(appender.directory_error().empty() ? "gone" : "");
       ASSERT_TRUE(round != 0 || wait([&] { return rig_.leader() != leader_; }));
       rig_.time.run_for(dice_.below(2 * kSecond));
     }
-    for (size_t i = 0; i < rig_.size(); ++i) replica(i).appender->set_directory_error("");
+    for (size_t i = 0; i < rig_.size(); ++i) replica(i).replication.appender->set_directory_error("");
   }
 
   void lose_the_leaders_large_packets() {
@@ -105,9 +106,10 @@ class Scenario {
     isolate(follower_);
     start_writers(2, kValueBytes, 60 * kMs);
     ASSERT_TRUE(write_bytes(kRecentBytes));
-    EXPECT_GT(replica(leader_).raft->log().bytes(), kRecentBytes) << "the follower needs these entries";
+    EXPECT_GT(replica(leader_).storage.raft->log().bytes(), kRecentBytes)
+        << "the follower needs these entries";
     rig_.net.unblock_all();
-    EXPECT_TRUE(wait([&] { return replica(leader_).raft->log().bytes() <= kRecentBytes; }));
+    EXPECT_TRUE(wait([&] { return replica(leader_).storage.raft->log().bytes() <= kRecentBytes; }));
     EXPECT_EQ(replica(follower_).env.metrics->installed_snapshots, 0u);
   }
 
@@ -116,9 +118,9 @@ class Scenario {
     rig_.member(leader_).machine->turn_ns = 500'000;
     start_writers(500, 20, 0);
     uint64_t largest_batch = 0;
-    Index last = replica(leader_).raft->log().last().index;
+    Index last = replica(leader_).storage.raft->log().last().index;
     ASSERT_TRUE(wait([&] {
-      const Index before = std::exchange(last, replica(leader_).raft->log().last().index);
+      const Index before = std::exchange(last, replica(leader_).storage.raft->log().last().index);
       largest_batch = std::max(largest_batch, last - before);
       return acknowledged_.size() > 2000;
     }));

@@ -296,9 +296,9 @@ class Simulation {
       ClusterRig::Member& m = rig_.member(i);
       const bool its_event = rig_.time.last() == m.machine.get();
       if ((!its_event && m.starts == w.life) || !m.joined()) continue;
-      if (m.starts != std::exchange(w.life, m.starts)) w.before = raft::snapshot_of(*server(i).raft);
+      if (m.starts != std::exchange(w.life, m.starts)) w.before = raft::snapshot_of(*server(i).storage.raft);
       if (!its_event) continue;
-      raft::RaftCore& core = *server(i).raft;
+      raft::RaftCore& core = *server(i).storage.raft;
       const raft::CoreSnapshot now = raft::snapshot_of(core);
       const bool same = now.last.index == w.before.last.index && now.commit == w.before.commit &&
                         now.hard_state.term == w.before.hard_state.term && now.role == w.before.role;
@@ -371,7 +371,7 @@ class Simulation {
     ClusterRig::Member& m = rig_.member(i);
     if (!m.joined()) return rig_.timeline.add(m.name, m.running() ? "has not joined" : "does not run");
     constexpr const char* kRoles[] = {"follower", "pre-candidate", "candidate", "leader"};
-    const raft::RaftCore& core = *server(i).raft;
+    const raft::RaftCore& core = *server(i).storage.raft;
     const raft::Counters& c = core.counters();
     std::string text = kRoles[static_cast<size_t>(core.role())];
     auto add = [&](const char* name, uint64_t value) {

@@ -18,6 +18,8 @@
 #include "server/disk/stamp.h"
 #include "server/member/member_env.h"
 #include "server/member/member_status.h"
+#include "server/member/raft_storage.h"
+#include "server/member/replication.h"
 #include "server/replication/cluster.h"
 #include "server/replication/pipeline.h"
 #include "server/replication/slow_log.h"
@@ -40,27 +42,10 @@ struct Replica {
 
   ReplaceableState state{env.options};
 
-  // ---- Null while the member is joining its cluster.
-  std::unique_ptr<api::IdGenerator> ids;
-  std::unique_ptr<wal::Wal> wal;
-  wal::Metadata metadata;
-  std::unique_ptr<raft::RaftCore> raft;
-  std::unique_ptr<Scheduler> scheduler;
-  std::unique_ptr<ReadBarriers> reads;
-  std::unique_ptr<LogAppender> appender;
-  std::unique_ptr<LeaderClient> leader_client;
-  std::unique_ptr<MemberHealth> member_health;
-  std::unique_ptr<Proposals> proposals;
-  std::unique_ptr<ForwardedProposals> forwarded;
-  std::unique_ptr<ApplyQueue> apply_queue;
-  std::unique_ptr<LogRetention> retention;
-  std::unique_ptr<Pipeline> pipeline;
-  std::unique_ptr<VoteGuard> vote_guard;
-  std::unique_ptr<RemovalDetector> removal;
-  std::unique_ptr<Cluster> cluster;
-  std::unique_ptr<Snapshots> snapshots;
-  std::unique_ptr<Stamp> stamp;
-  std::unique_ptr<watch::Hub> hub;
+  RaftStorage storage;
+  Replication replication;
+  Late<Snapshots> snapshots;
+  Late<watch::Hub> hub;
 };
 
 }  // namespace quorate::server

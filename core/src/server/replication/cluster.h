@@ -83,6 +83,7 @@ class Cluster final : public Outbox {
   // ---- Calls from peer listeners, whose method begins with peer::kServicePrefix.
   void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer, plugin::StreamReader** out);
   peer::Peers* peers() { return peers_.get(); }
+  const peer::Peers* peers() const { return peers_.get(); }
 
   // Hands leadership to `target`; `done` learns whether it leads now. False: not possible. `is_requested`:
   // by an operator, whose choice overrides priorities for a while.

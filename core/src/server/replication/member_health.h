@@ -9,6 +9,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/late.h"
 #include "mvcc/store.h"
 #include "quorate/options.h"
 #include "server/replication/disk_health.h"
@@ -32,7 +33,7 @@ class MemberHealth {
     const ReplicatedState& state;
     const wal::Wal& wal;
     const LogAppender& appender;
-    const std::unique_ptr<Snapshots>& snapshots;  // may be null
+    const Late<Snapshots>& snapshots;  // may be empty
     std::function<bool(MemberId)> is_connected;
     const std::atomic<uint64_t>* stuck_read_ns = nullptr;  // of NodeEnvironment
   };
@@ -51,7 +52,9 @@ class MemberHealth {
   void on_transfer_started() { last_transfer_ns_ = now_ns(); }
   void on_resigned();
   DiskHealth& disks() { return disks_; }
+  const DiskHealth& disks() const { return disks_; }
   LeaderPreference& preference() { return preference_; }
+  const LeaderPreference& preference() const { return preference_; }
   void forget(MemberId member);
 
   // ---- Facts

@@ -85,7 +85,8 @@ bool Authorizer::applies_to(const Call& call) const {
   const AuthBackend* backend = replica_.env.host.auth;
   // In the last two cases the leader may know that authentication was enabled.
   const bool active = replica_.state.auth.enabled() || state_may_be_stale(call) ||
-                      (backend != nullptr && backend->audits()) || replica_.member_health->must_proxy() ||
+                      (backend != nullptr && backend->audits()) ||
+                      replica_.replication.member_health->must_proxy() ||
                       is_local_administration(call.method());
   // The peer port has its own guard, and serves only MemberList.
   return active && call.caller().origin != Caller::Origin::kPeer &&
@@ -104,10 +105,12 @@ bool Authorizer::state_may_be_stale(const Call& call) const {
   return !token.empty() && auth::index_of_token(token).value_or(Index()) > replica_.state.store().applied();
 }
 
-bool Authorizer::has_other_leader() const { return replica_.raft->leader() && !replica_.raft->is_leader(); }
+bool Authorizer::has_other_leader() const {
+  return replica_.storage.raft->leader() && !replica_.storage.raft->is_leader();
+}
 
 bool Authorizer::logs_in_locally() const {
-  return replica_.member_health->facts().directory_is_lost && !has_other_leader() &&
+  return replica_.replication.member_health->facts().directory_is_lost && !has_other_leader() &&
          !replica_.status.is_auth_replay_pending();
 }
 
@@ -118,7 +121,7 @@ void Authorizer::add_local_token(std::string_view token, Principal principal) {
 bool Authorizer::needs_leader(const Call& call, const auth::Access& access) const {
   // The leader checks each renewal anyway.
   if (call.method().id == api::MethodId::kLeaseKeepAlive) return state_may_be_stale(call);
-  if (replica_.member_health->must_proxy() || is_local_administration(call.method())) return true;
+  if (replica_.replication.member_health->must_proxy() || is_local_administration(call.method())) return true;
   // Plugins are not asked when an entry is applied, so they must see the lease's current keys now.
   const AuthBackend* backend = replica_.env.host.auth;
   return !access.leases.empty() && replica_.state.auth.enabled() && backend != nullptr &&
@@ -158,7 +161,7 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
   const Expanded request(replica_, call, pending->request);
   if (request.access.level == auth::Level::kPublic) return pending->done({});
 
-  const bool is_behind = replica_.member_health->must_proxy();
+  const bool is_behind = replica_.replication.member_health->must_proxy();
   const bool can_catch_up = !pending->state_is_current && !is_behind;
   const bool can_ask = !pending->state_is_current && !pending->asked_leader && has_other_leader();
   const bool is_stale = !pending->state_is_current && state_may_be_stale(call);
@@ -181,7 +184,7 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
     return call.finish(api::undecodable_request(wire::text_of(request.error)));
   if (!denial) denial = check(call, request.access);
   if (denial && !pending->token_denial) {
-    if (can_catch_up && !replica_.cluster->alone() && replica_.raft->leader())
+    if (can_catch_up && !replica_.replication.cluster->alone() && replica_.storage.raft->leader())
       return after_barrier(std::move(pending), std::move(denial));
     if (is_behind && can_ask) return ask_leader(std::move(pending));
     // The leader has not decided, but may serve the call.
@@ -222,16 +225,17 @@ void Authorizer::ask_leader(std::unique_ptr<Pending> pending) {
 }
 
 void Authorizer::after_barrier(std::unique_ptr<Pending> pending, Denial otherwise) {
-  replica_.reads->wait_proxyable([this, pending = std::move(pending),
-                                  otherwise = std::move(otherwise)](const ProxyableResult& result) mutable {
-    if (pending->call->ended()) return;
-    if (result.is_for_leader) return decide(std::move(pending));
-    if (result.error && (!otherwise || replica_.status.is_halted()))
-      return pending->call->finish(*result.error);
-    // If the barrier failed, the earlier denial is found again and becomes final.
-    pending->state_is_current = true;
-    decide(std::move(pending));
-  });
+  replica_.replication.reads->wait_proxyable(
+      [this, pending = std::move(pending),
+       otherwise = std::move(otherwise)](const ProxyableResult& result) mutable {
+        if (pending->call->ended()) return;
+        if (result.is_for_leader) return decide(std::move(pending));
+        if (result.error && (!otherwise || replica_.status.is_halted()))
+          return pending->call->finish(*result.error);
+        // If the barrier failed, the earlier denial is found again and becomes final.
+        pending->state_is_current = true;
+        decide(std::move(pending));
+      });
 }
 
 void Authorizer::verify_token(std::unique_ptr<Pending> pending) {

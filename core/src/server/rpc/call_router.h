@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "base/late.h"
 #include "server/rpc/call.h"
 #include "server/rpc/local_reads.h"
 #include "server/rpc/route_rules.h"
@@ -47,9 +48,9 @@ class CallRouter {
  public:
   using Work = UniqueFunction<void(UnaryCall&)>;
   struct Parts {
-    const std::unique_ptr<MemberHealth>& health;
-    const std::unique_ptr<ReadBarriers>& barriers;
-    const std::unique_ptr<raft::RaftCore>& raft;
+    const Late<MemberHealth>& health;
+    Late<ReadBarriers>& barriers;
+    const Late<raft::RaftCore>& raft;
     const Membership& membership;
     const StandbyState& standby;
     LocalReads& local_reads;

@@ -288,7 +288,7 @@ void ClientLoad::count_behind(std::string_view key, WatchOwner owner) {
 }
 
 load::Report ClientLoad::report(load::Order order, bool totals) {
-  if (replica_.hub != nullptr) replica_.hub->report_behind();
+  if (replica_.hub) replica_.hub->report_behind();
   return meter_.report(replica_.env.now_ns(), order, totals);
 }
 

@@ -12,7 +12,7 @@ namespace {
 // Whether the method would respond from the empty state of a new member. Other reads wait, or are proxied.
 bool would_read_empty_state(const Replica& replica, api::MethodId id) {
   // A founder's empty store is the cluster's first revision, so a watch can begin there.
-  if (api::is_watch(id)) return !replica.raft->applied_index();
+  if (api::is_watch(id)) return !replica.storage.raft->applied_index();
   const bool reads_at_once = id == api::MethodId::kMaintenanceHash ||
                              id == api::MethodId::kMaintenanceHashKV || id == api::MethodId::kInspectUsage;
   return reads_at_once && !replica.state.store().applied();
@@ -110,7 +110,7 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
   const std::string_view path = text_of(info.method);
   const bool from_peer = caller.origin == Caller::Origin::kPeer;
   if (from_peer && path.starts_with(peer::kServicePrefix))
-    return replica_.cluster->on_call(info, writer, out);
+    return replica_.replication.cluster->on_call(info, writer, out);
   // The peer port may be guarded differently, so it serves no client method but MemberList, from which a new
   // member learns its id.
   const api::Method* method = api::find_method(path);
@@ -144,7 +144,8 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     if (name != "hasleader" || value != "true") continue;
     // quoratectl asks for a leader in every login, also in the one that saves a deleted directory.
     if (method->id == api::MethodId::kAuthenticate && context_.authorizer().logs_in_locally()) continue;
-    if (replica_.cluster->lacks_leader() || (api::is_watch(method->id) && context_.router().lacks_source()))
+    if (replica_.replication.cluster->lacks_leader() ||
+        (api::is_watch(method->id) && context_.router().lacks_source()))
       return api::rpc_error(api::Error::kNoLeader);
   }
   if (!from_peer && replica_.status.is_root_setup_pending()) return member_awaits_root();
@@ -154,7 +155,8 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     return standby_is_broken(replica_.state.standby);
   if (!from_peer && method->on_learner == api::OnLearner::kNo && replica_.state.is_learner())
     return api::rpc_error(api::Error::kNotSupportedForLearner);
-  if (api::is_watch(method->id) && replica_.member_health->must_refuse_streams()) return member_is_behind();
+  if (api::is_watch(method->id) && replica_.replication.member_health->must_refuse_streams())
+    return member_is_behind();
   if (method->work == api::Work::kLocal && would_read_empty_state(replica_, method->id))
     return member_has_no_data();
   if (method->kind == api::MethodKind::kUnary && handlers_.unary(method->id) == nullptr)

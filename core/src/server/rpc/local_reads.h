@@ -7,6 +7,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/late.h"
 #include "server/replication/proxyable.h"
 #include "server/rpc/proxied_progress.h"
 #include "server/state/replicated_state.h"
@@ -19,7 +20,7 @@ class LocalReads {
  public:
   struct Parts {
     const ReplicatedState& state;
-    const std::unique_ptr<ReadBarriers>& barriers;
+    Late<ReadBarriers>& barriers;
   };
   explicit LocalReads(const Parts& parts) : parts_(parts) {}
 

@@ -95,7 +95,7 @@ bool PrefixQuotas::check(UnaryCall& call, const api::PutRequest& request, Retry 
                             used.keys + state.in_flight->sum.keys + kNearLimitKeys};
   if (!request.ignore_value && !exceeds(state.quota, highest, true)) return true;
   // This member's counters may be stale. The leader serves the call, and decides.
-  if (replica_.member_health->must_proxy()) return true;
+  if (replica_.replication.member_health->must_proxy()) return true;
   if (const std::optional<mvcc::KeyVersion> live = replica_.state.store().get(request.key))
     out->demand = {out->demand.bytes + (request.ignore_value ? live->record_size : 0), 0};
   return check_near_limit(call, used, retry, *out);

@@ -47,7 +47,7 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
 
 void Requests::propose_here(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call,
                             OnOutcome answer) {
-  Proposals& proposals = *replica_.proposals;
+  Proposals& proposals = *replica_.replication.proposals;
   const MaybeError refusal = proposals.refusal();
   if (refusal ? *refusal == api::rpc_error(api::Error::kRequestTooManyRequests)
               : proposals.postponed().has_waiters_ahead()) {
@@ -73,41 +73,43 @@ void Requests::propose_here(EntryKind kind, plugin::Buffer request, plugin::Ref<
   call->on_outcome(refused);
 }
 
-void Requests::read_index(ReadWaiter waiter) { replica_.reads->wait(std::move(waiter)); }
+void Requests::read_index(ReadWaiter waiter) { replica_.replication.reads->wait(std::move(waiter)); }
 
 // A transport lets few calls of a connection be worked on at a time. Between distant members that would limit
 // its client to so many for each round trip, so small calls that wait for the cluster count against memory
 // instead.
 void Requests::admit_next_call(UnaryCall& call) {
   constexpr uint64_t kCallBytes = 4096;
-  if (!replica_.cluster->is_distant() || call.message().size() >= kCallBytes) return;
-  const size_t waiting = replica_.proposals->size() + replica_.reads->size();
+  if (!replica_.replication.cluster->is_distant() || call.message().size() >= kCallBytes) return;
+  const size_t waiting = replica_.replication.proposals->size() + replica_.replication.reads->size();
   if (waiting * kCallBytes < replica_.env.options.budget.proposals()) call.release_slot();
 }
 
 void Requests::when_applied(Index index, Task task) {
-  replica_.apply_queue->when_applied(index, std::move(task));
+  replica_.replication.apply_queue->when_applied(index, std::move(task));
 }
 
-bool Requests::must_refuse_streams() const { return replica_.member_health->must_refuse_streams(); }
+bool Requests::must_refuse_streams() const {
+  return replica_.replication.member_health->must_refuse_streams();
+}
 
 void Requests::ask_leader(const Call& call, AskCall ask, bool repeatable,
                           UniqueFunction<void(const LeaderAnswer&)> done) {
   ask.caller = encode_caller(call.caller(), call.remote());
-  replica_.leader_client->ask(std::move(ask), replica_.env.now_ns() + timeout_ns(), repeatable,
-                              std::move(done));
+  replica_.replication.leader_client->ask(std::move(ask), replica_.env.now_ns() + timeout_ns(), repeatable,
+                                          std::move(done));
 }
 
 void Requests::call_leader(std::string_view method, plugin::Buffer request, uint64_t timeout_ns,
                            UniqueFunction<void(const api::RpcError&, plugin::Buffer)> done) {
-  replica_.leader_client->call(method, std::move(request), replica_.env.now_ns() + timeout_ns,
-                               std::move(done));
+  replica_.replication.leader_client->call(method, std::move(request), replica_.env.now_ns() + timeout_ns,
+                                           std::move(done));
 }
 
 uint64_t Requests::timeout_ns() const { return replica_.env.request_timeout_ns(); }
 
 api::RpcError Requests::timeout_error(uint64_t since_ns) const {
-  return replica_.cluster->timeout_error(since_ns);
+  return replica_.replication.cluster->timeout_error(since_ns);
 }
 
 }  // namespace quorate::server

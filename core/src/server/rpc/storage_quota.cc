@@ -33,7 +33,7 @@ uint64_t StorageQuota::used() const {
                            kLeaseBytes * replica_.state.lessor.size();
   if (!replica_.env.engine_is_volatile()) return logical;
   // With a volatile engine the log is never truncated, so its full segments are what fills the disk.
-  return std::max(logical, replica_.wal->stats().full_segment_bytes);
+  return std::max(logical, replica_.storage.wal->stats().full_segment_bytes);
 }
 
 bool StorageQuota::admit(uint64_t bytes) {
@@ -53,13 +53,13 @@ void StorageQuota::propose_alarm() {
   const api::AlarmRequest request{
       .action = api::AlarmRequest::AlarmAction::kActivate, .memberID = alarm.member, .alarm = alarm.type};
   is_alarm_in_flight_ = true;
-  const auto error =
-      replica_.proposals->propose(encode_entry(EntryKind::kAlarm, wire::encode_to_string(request),
-                                               auth::system_identity(replica_.state.auth)),
-                                  [this](Outcome&) {
-                                    QUORATE_ASSERT(is_alarm_in_flight_, "a proposal has one outcome");
-                                    is_alarm_in_flight_ = false;
-                                  });
+  const auto error = replica_.replication.proposals->propose(
+      encode_entry(EntryKind::kAlarm, wire::encode_to_string(request),
+                   auth::system_identity(replica_.state.auth)),
+      [this](Outcome&) {
+        QUORATE_ASSERT(is_alarm_in_flight_, "a proposal has one outcome");
+        is_alarm_in_flight_ = false;
+      });
   if (error) is_alarm_in_flight_ = false;  // the next refused write tries again
 }
 

@@ -79,7 +79,7 @@ void StreamRecheck::check_token(Tokens::iterator entry) {
       return accept(token, identity->principal);
     }
     // A member that cannot follow the log does not learn of new logins.
-    if (token.was_found || !replica_.member_health->must_proxy())
+    if (token.was_found || !replica_.replication.member_health->must_proxy())
       return end_calls(token, api::rpc_error(api::Error::kInvalidAuthToken));
   } else if (now >= token.due_ns && !token.is_pending && backend != nullptr && backend->verifies_tokens()) {
     token.is_pending = true;

@@ -328,7 +328,7 @@ void Follower::propose_ready() {
     const uint64_t bytes = size_of(ready_.front().revisions[0]);
     if (proposed_bytes_ != 0 && proposed_bytes_ + bytes > kMaxPendingBytes) return;
     // The engine is behind. Starting over would make the source send it all again.
-    if (session_.replica.proposals->refusal()) {
+    if (session_.replica.replication.proposals->refusal()) {
       if (!std::exchange(waits_for_log_, true)) {
         attempt_.after(10 * kMillisecond, [this] {
           waits_for_log_ = false;

@@ -138,7 +138,7 @@ void Forwarder::read_barrier(ReadWaiter done) {
                              barrier->pass(error.ok() ? Failure() : error);
                            }});
   ask_revision();
-  replica_.reads->wait([barrier](const Failure& failure) { barrier->pass(failure); });
+  replica_.replication.reads->wait([barrier](const Failure& failure) { barrier->pass(failure); });
 }
 
 // One request at a time, for all reads that came before it.
@@ -187,7 +187,7 @@ void Forwarder::forward(Ref<UnaryCall> call, Task run_locally) {
     failure ? forward->call->finish(*failure) : send(forward);
   };
   // A fenced source still answers these, so the member must learn first whether it has been promoted.
-  if (is_lease_query(*call)) return replica_.reads->wait(scope_.guard(then_send));
+  if (is_lease_query(*call)) return replica_.replication.reads->wait(scope_.guard(then_send));
   if (!replica_.state.auth.enabled() || !involves_leases(*call)) return send(forward);
   // The permission for a lease depends on its keys, and the source will not check this caller.
   read_barrier(scope_.guard([this, call, then_send](const Failure& failure) {
@@ -224,7 +224,7 @@ void Forwarder::send(const Shared& forward) {
 
 // The write has had no effect. This member may not know yet that the fence is its own cluster's.
 void Forwarder::on_refused(const Shared& forward) {
-  replica_.reads->wait(scope_.guard([this, forward](const Failure& failure) {
+  replica_.replication.reads->wait(scope_.guard([this, forward](const Failure& failure) {
     if (failure) return forward->call->finish(*failure);
     if (state().role != StandbyRole::kFollowing) return send(forward);
     if (state().attempts == 0 || ++forward->refusals > kMaxRefusals)
@@ -267,7 +267,7 @@ void Forwarder::copy_and_reply(const Shared& forward, int64_t revision, const pl
   if ((batch.granted.empty() && batch.compacted == 0) || !state().follows())
     return reply(call, revision, response);
   // The call has succeeded on the source, whatever becomes of the proposal.
-  const auto error = replica_.proposals->propose(
+  const auto error = replica_.replication.proposals->propose(
       encode_entry(EntryKind::kStandbyChanges, backup::encode(batch)),
       scope_.guard([=, this](Outcome&) { reply(*forward->call, revision, response); }));
   if (error) reply(call, revision, response);
@@ -312,7 +312,7 @@ void Forwarder::renew(int64_t lease, Renewed done) {
       renewal->pass(error);
     });
   };
-  replica_.reads->wait(scope_.guard(at_source));
+  replica_.replication.reads->wait(scope_.guard(at_source));
 }
 
 // Each has a stream of its own, because a fenced etcd never answers for a lease that has expired.

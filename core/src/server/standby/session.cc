@@ -13,7 +13,7 @@ Session::Session(Replica& leader, RevisionWaiters& revisions)
 
 void Session::propose(EntryKind kind, const std::string& request, Done done) {
   const auto shared = std::make_shared<Done>(scope_.guard(std::move(done)));
-  const auto error = replica.proposals->propose(
+  const auto error = replica.replication.proposals->propose(
       encode_entry(kind, request),
       [shared](Outcome& outcome) { (*shared)(outcome.error.value_or(api::RpcError())); },
       /*as_leader=*/true);

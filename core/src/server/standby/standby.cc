@@ -87,8 +87,8 @@ void Standby::update_leader() {
   const StandbyState& state = replica_.state.standby;
   // A source that was never verified may be any cluster, so it is not fenced after a forced promotion.
   const bool has_work = state.is_standby() || (!state.source_fenced && state.source_cluster != 0);
-  const bool is_wanted =
-      has_work && replica_.apply_queue->is_established_leader() && replica_.env.can_reach_source();
+  const bool is_wanted = has_work && replica_.replication.apply_queue->is_established_leader() &&
+                         replica_.env.can_reach_source();
   if (is_wanted == (parts_->leader != nullptr)) return;
   if (is_wanted) {
     parts_->leader = std::make_unique<standby::Leader>(replica_, parts_->revisions, context_.storage_quota(),
@@ -96,7 +96,7 @@ void Standby::update_leader() {
     return parts_->leader->on_state();
   }
   parts_->leader.reset();
-  if (replica_.apply_queue->is_established_leader()) return;
+  if (replica_.replication.apply_queue->is_established_leader()) return;
   context_.calls().finish_if([](const Call& call) { return api::is_standby(call.method().id); },
                              api::rpc_error(api::Error::kLeaderChanged));
 }
@@ -186,7 +186,7 @@ std::vector<std::string> Standby::why_no_leader() const {
   if (state.role == StandbyRole::kPrimary) return {};
   if (state.role == StandbyRole::kNone) return {"this cluster is not a standby"};
   if (state.role == StandbyRole::kBroken) return {standby_is_broken(state).text};
-  if (!replica_.apply_queue->is_established_leader()) return {"the standby has no leader"};
+  if (!replica_.replication.apply_queue->is_established_leader()) return {"the standby has no leader"};
   return {"the standby's leader, " + replica_.env.options.name + ", was started without --standby-of"};
 }
 
