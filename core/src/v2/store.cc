@@ -168,8 +168,8 @@ Response Store::not_found(std::string_view path, const Found& found) const {
   return error(ErrorCode::kKeyNotFound, path.substr(0, path.find('/', found.above_size + 1)));
 }
 
-bool Store::may_be_lock(std::string_view path) {
-  const Node* node = find(path).node;
+bool Store::may_be_lock(std::string_view path) const {
+  const Node* node = const_cast<Store*>(this)->find(path).node;  // find() changes nothing
   return node == nullptr || (!node->is_directory && node->expires_ns != 0);
 }
 

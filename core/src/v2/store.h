@@ -67,7 +67,7 @@ class Store {
   uint64_t nodes() const { return nodes_; }
   uint64_t bytes() const { return bytes_; }  // against the quota
   bool is_directory(std::string_view path);
-  bool may_be_lock(std::string_view path);  // it is absent, or a key with a TTL
+  bool may_be_lock(std::string_view path) const;  // it is absent, or a key with a TTL
   bool has_expired(uint64_t now_ns) const { return !expiring_.empty() && expiring_.begin()->first <= now_ns; }
   Watchers& watchers() { return watchers_; }
   Counters& counters() { return counters_; }

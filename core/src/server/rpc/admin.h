@@ -9,7 +9,12 @@
 #include <vector>
 
 #include "raft/raft.h"
+#include "server/member/member_env.h"
+#include "server/member/member_status.h"
+#include "server/member/raft_storage.h"
+#include "server/member/replication.h"
 #include "server/state/applier.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::telemetry {
 struct PeerMetrics;
@@ -17,11 +22,20 @@ struct PeerMetrics;
 
 namespace quorate::server {
 
-struct Replica;
-
 class Admin {
  public:
-  explicit Admin(Replica& replica) : replica_(replica) {}
+  struct Parts {
+    const MemberEnv& env;
+    const MemberStatus& status;
+    const ReplicatedState& state;
+    const Late<raft::RaftCore>& raft;
+    const Late<LogAppender>& appender;
+    const Late<MemberHealth>& member_health;
+    const Late<ApplyQueue>& apply_queue;
+    Late<Proposals>& proposals;
+    Late<Cluster>& cluster;
+  };
+  explicit Admin(const Parts& parts) : parts_(parts) {}
 
   // ---- Status and health
   MemberId leader() const;  // 0: none is known
@@ -73,7 +87,7 @@ class Admin {
   raft::Proposed propose_change(const raft::ConfChange& change, UniqueFunction<void(Outcome&)> done);
 
  private:
-  Replica& replica_;
+  const Parts parts_;
 };
 
 }  // namespace quorate::server

@@ -5,7 +5,6 @@
 
 #include "api/ranges.h"
 #include "auth/tokens.h"
-#include "server/member/replica.h"
 #include "server/rpc/audit.h"
 #include "server/rpc/relay.h"
 #include "server/rpc/request_limits.h"
@@ -37,8 +36,8 @@ bool is_local_administration(const api::Method& method) {
 
 // A request with what it may touch.
 struct Expanded {
-  Expanded(const Replica& replica, const Call& call, const plugin::Buffer& request)
-      : arena(max_decoded_bytes(replica.env.options, call.caller())),
+  Expanded(const NodeOptions& options, const Call& call, const plugin::Buffer& request)
+      : arena(max_decoded_bytes(options, call.caller())),
         error(auth::expand(call.method().id, text_of(request), arena, &access)) {}
   wire::Arena arena;
   auth::Access access;
@@ -46,10 +45,10 @@ struct Expanded {
 };
 
 // Names the first permission that the user lacks. Only for the v2 API: v3 clients compare the text.
-api::RpcError v2_denial(const Replica& replica, const auth::Identity& identity, const auth::Access& access) {
+api::RpcError v2_denial(const ReplicatedState& state, const auth::Identity& identity,
+                        const auth::Access& access) {
   const auto lacks = [&](const KeyAccess& keys) {
-    return auth::check(replica.state.auth, replica.state.lessor, &identity,
-                       {.level = auth::Level::kUser, .keys = {keys}})
+    return auth::check(state.auth, state.lessor, &identity, {.level = auth::Level::kUser, .keys = {keys}})
         .has_value();
   };
   api::RpcError denial = api::rpc_error(Error::kPermissionDenied);
@@ -82,11 +81,10 @@ struct Authorizer::Pending {
 };
 
 bool Authorizer::applies_to(const Call& call) const {
-  const AuthBackend* backend = replica_.env.host.auth;
+  const AuthBackend* backend = parts_.env.host.auth;
   // In the last two cases the leader may know that authentication was enabled.
-  const bool active = replica_.state.auth.enabled() || state_may_be_stale(call) ||
-                      (backend != nullptr && backend->audits()) ||
-                      replica_.replication.member_health->must_proxy() ||
+  const bool active = parts_.state.auth.enabled() || state_may_be_stale(call) ||
+                      (backend != nullptr && backend->audits()) || parts_.member_health->must_proxy() ||
                       is_local_administration(call.method());
   // The peer port has its own guard, and serves only MemberList.
   return active && call.caller().origin != Caller::Origin::kPeer &&
@@ -94,38 +92,35 @@ bool Authorizer::applies_to(const Call& call) const {
 }
 
 bool Authorizer::is_still_allowed(const Call& call) const {
-  return call.authorized_at(replica_.state.auth.generation()) || !applies_to(call);
+  return call.authorized_at(parts_.state.auth.generation()) || !applies_to(call);
 }
 
 // Whether authentication may have been enabled, or a permission revoked, in entries that are not applied
 // here.
 bool Authorizer::state_may_be_stale(const Call& call) const {
-  if (replica_.status.is_auth_replay_pending()) return true;
+  if (parts_.status.is_auth_replay_pending()) return true;
   const std::string_view token = token_of(call);
-  return !token.empty() && auth::index_of_token(token).value_or(Index()) > replica_.state.store().applied();
+  return !token.empty() && auth::index_of_token(token).value_or(Index()) > parts_.state.store().applied();
 }
 
-bool Authorizer::has_other_leader() const {
-  return replica_.storage.raft->leader() && !replica_.storage.raft->is_leader();
-}
+bool Authorizer::has_other_leader() const { return parts_.raft->leader() && !parts_.raft->is_leader(); }
 
 bool Authorizer::logs_in_locally() const {
-  return replica_.replication.member_health->facts().directory_is_lost && !has_other_leader() &&
-         !replica_.status.is_auth_replay_pending();
+  return parts_.member_health->facts().directory_is_lost && !has_other_leader() &&
+         !parts_.status.is_auth_replay_pending();
 }
 
 void Authorizer::add_local_token(std::string_view token, Principal principal) {
-  replica_.state.tokens.add_local(token, std::move(principal), replica_.env.now_ns());
+  parts_.tokens.add_local(token, std::move(principal), parts_.env.now_ns());
 }
 
 bool Authorizer::needs_leader(const Call& call, const auth::Access& access) const {
   // The leader checks each renewal anyway.
   if (call.method().id == api::MethodId::kLeaseKeepAlive) return state_may_be_stale(call);
-  if (replica_.replication.member_health->must_proxy() || is_local_administration(call.method())) return true;
+  if (parts_.member_health->must_proxy() || is_local_administration(call.method())) return true;
   // Plugins are not asked when an entry is applied, so they must see the lease's current keys now.
-  const AuthBackend* backend = replica_.env.host.auth;
-  return !access.leases.empty() && replica_.state.auth.enabled() && backend != nullptr &&
-         backend->authorizes();
+  const AuthBackend* backend = parts_.env.host.auth;
+  return !access.leases.empty() && parts_.state.auth.enabled() && backend != nullptr && backend->authorizes();
 }
 
 void Authorizer::authorize(plugin::Ref<Call> call, plugin::Buffer request, ProxyableDone done) {
@@ -158,24 +153,24 @@ Authorizer::Denial Authorizer::check_also(Call& call, plugin::Buffer request) {
 void Authorizer::decide(std::unique_ptr<Pending> pending) {
   Call& call = *pending->call;
   if (call.ended()) return;
-  const Expanded request(replica_, call, pending->request);
+  const Expanded request(parts_.env.options, call, pending->request);
   if (request.access.level == auth::Level::kPublic) return pending->done({});
 
-  const bool is_behind = replica_.replication.member_health->must_proxy();
+  const bool is_behind = parts_.member_health->must_proxy();
   const bool can_catch_up = !pending->state_is_current && !is_behind;
   const bool can_ask = !pending->state_is_current && !pending->asked_leader && has_other_leader();
   const bool is_stale = !pending->state_is_current && state_may_be_stale(call);
   if (is_stale && can_catch_up) return after_barrier(std::move(pending), std::nullopt);
   if (can_ask && needs_leader(call, request.access)) return ask_leader(std::move(pending));
   if (is_stale) return pending->done(ProxyableResult::proxy_or(member_is_behind()));
-  if (!replica_.state.auth.enabled()) return conclude(*pending, request.access, std::nullopt);
+  if (!parts_.state.auth.enabled()) return conclude(*pending, request.access, std::nullopt);
 
   Denial denial = pending->token_denial;
   if (pending->token_principal) {
     denial = adopt(call, *pending->token_principal, "token");
   } else if (!denial) {
     denial = identify(call, pending->is_admission);
-    const AuthBackend* backend = replica_.env.host.auth;
+    const AuthBackend* backend = parts_.env.host.auth;
     if (denial && !token_of(call).empty() && !auth::index_of_token(token_of(call)) && backend != nullptr &&
         backend->verifies_tokens() && pending->may_wait)
       return verify_token(std::move(pending));
@@ -184,7 +179,7 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
     return call.finish(api::undecodable_request(wire::text_of(request.error)));
   if (!denial) denial = check(call, request.access);
   if (denial && !pending->token_denial) {
-    if (can_catch_up && !replica_.replication.cluster->alone() && replica_.storage.raft->leader())
+    if (can_catch_up && !parts_.cluster->alone() && parts_.raft->leader())
       return after_barrier(std::move(pending), std::move(denial));
     if (is_behind && can_ask) return ask_leader(std::move(pending));
     // The leader has not decided, but may serve the call.
@@ -198,8 +193,8 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
 // `denial`: by the users and roles.
 void Authorizer::conclude(Pending& pending, const auth::Access& access, Denial denial) {
   Call& call = *pending.call;
-  call.set_auth_generation(replica_.state.auth.generation());
-  if (!denial && replica_.state.auth.enabled()) denial = ask_plugins(call, call.method_id(), access);
+  call.set_auth_generation(parts_.state.auth.generation());
+  if (!denial && parts_.state.auth.enabled()) denial = ask_plugins(call, call.method_id(), access);
   if (denial && !pending.token_denial && *denial == api::rpc_error(Error::kInvalidAuthToken))
     warn(call, "refused an auth token", "it is unknown or has expired, or its user's password was changed");
   if (denial || pending.audits_allowed) audit(call, text_of(pending.request), access, denial);
@@ -212,30 +207,29 @@ void Authorizer::conclude(Pending& pending, const auth::Access& access, Denial d
 void Authorizer::ask_leader(std::unique_ptr<Pending> pending) {
   pending->asked_leader = true;
   Call& call = *pending->call;
-  const bool is_identified = replica_.state.auth.enabled() && !identify(call, pending->is_admission);
+  const bool is_identified = parts_.state.auth.enabled() && !identify(call, pending->is_admission);
   const plugin::Buffer request = pending->request;
   auto decided = [this, pending = std::move(pending)](std::optional<Decision> decision) mutable {
     if (pending->call->ended()) return;
     if (!decision) return decide(std::move(pending));
     if (decision->identity) pending->call->set_identity(std::move(decision->identity));
-    const Expanded expanded(replica_, *pending->call, pending->request);
+    const Expanded expanded(parts_.env.options, *pending->call, pending->request);
     conclude(*pending, expanded.access, std::move(decision->denial));
   };
   request_decision(call, is_identified, request, call.context().scope().guard(std::move(decided)));
 }
 
 void Authorizer::after_barrier(std::unique_ptr<Pending> pending, Denial otherwise) {
-  replica_.replication.reads->wait_proxyable(
-      [this, pending = std::move(pending),
-       otherwise = std::move(otherwise)](const ProxyableResult& result) mutable {
-        if (pending->call->ended()) return;
-        if (result.is_for_leader) return decide(std::move(pending));
-        if (result.error && (!otherwise || replica_.status.is_halted()))
-          return pending->call->finish(*result.error);
-        // If the barrier failed, the earlier denial is found again and becomes final.
-        pending->state_is_current = true;
-        decide(std::move(pending));
-      });
+  parts_.reads->wait_proxyable([this, pending = std::move(pending),
+                                otherwise = std::move(otherwise)](const ProxyableResult& result) mutable {
+    if (pending->call->ended()) return;
+    if (result.is_for_leader) return decide(std::move(pending));
+    if (result.error && (!otherwise || parts_.status.is_halted()))
+      return pending->call->finish(*result.error);
+    // If the barrier failed, the earlier denial is found again and becomes final.
+    pending->state_is_current = true;
+    decide(std::move(pending));
+  });
 }
 
 void Authorizer::verify_token(std::unique_ptr<Pending> pending) {
@@ -257,7 +251,7 @@ void Authorizer::verify_token(std::unique_ptr<Pending> pending) {
     }
     decide(std::move(pending));
   };
-  replica_.env.host.auth->verify_token(credentials->token, call.context().scope().guard(std::move(verified)));
+  parts_.env.host.auth->verify_token(credentials->token, call.context().scope().guard(std::move(verified)));
 }
 
 // Sets the caller's identity, as far as that needs no waiting. An anonymous caller gets none, and no denial.
@@ -270,13 +264,12 @@ Authorizer::Denial Authorizer::identify(Call& call, bool rechecks_token) {
     return std::nullopt;
   if (call.caller().identity && !rechecks_token) return std::nullopt;
   if (!token.empty()) {
-    auto identity =
-        auth::index_of_token(token) ? replica_.state.tokens.find(token, replica_.env.now_ns()) : nullptr;
+    auto identity = auth::index_of_token(token) ? parts_.tokens.find(token, parts_.env.now_ns()) : nullptr;
     if (identity == nullptr) return api::rpc_error(Error::kInvalidAuthToken);
     call.set_identity(std::move(identity));
     return std::nullopt;
   }
-  if (AuthBackend* backend = replica_.env.host.auth; backend != nullptr && call.connection() != nullptr) {
+  if (AuthBackend* backend = parts_.env.host.auth; backend != nullptr && call.connection() != nullptr) {
     Principal principal;
     const plugin::Status status = backend->identify_client(*call.connection(), &principal);
     if (status.ok()) return adopt(call, std::move(principal), "plugin");
@@ -291,13 +284,12 @@ Authorizer::Denial Authorizer::identify(Call& call, bool rechecks_token) {
 }
 
 Authorizer::Denial Authorizer::adopt(Call& call, Principal principal, std::string_view method) {
-  if (principal.auth_revision != 0 && principal.auth_revision < replica_.state.auth.revision())
+  if (principal.auth_revision != 0 && principal.auth_revision < parts_.state.auth.revision())
     return api::rpc_error(Error::kAuthOldRevision);
   // It was issued in a history that a restore has replaced.
-  if (principal.auth_revision > replica_.state.auth.revision())
-    return api::rpc_error(Error::kInvalidAuthToken);
+  if (principal.auth_revision > parts_.state.auth.revision()) return api::rpc_error(Error::kInvalidAuthToken);
   if (method == "token" && !principal.external && principal.password_id == 0) {
-    if (const auth::User* user = replica_.state.auth.find_user(principal.name))
+    if (const auth::User* user = parts_.state.auth.find_user(principal.name))
       principal.password_id = user->password_id;
   }
   call.set_identity(std::make_shared<const auth::Identity>(
@@ -309,25 +301,24 @@ Authorizer::Denial Authorizer::check(const Call& call, const auth::Access& acces
   const auth::Identity* identity = call.caller().identity.get();
   // A lock that was granted to a valid token goes on after a change of password, as a watch does.
   if (identity != nullptr && !identity->system && call.caller().origin != Caller::Origin::kInternal &&
-      !auth::has_current_password(replica_.state.auth, identity->principal))
+      !auth::has_current_password(parts_.state.auth, identity->principal))
     return api::rpc_error(Error::kInvalidAuthToken);
-  const std::optional<Error> error =
-      auth::check(replica_.state.auth, replica_.state.lessor, identity, access);
+  const std::optional<Error> error = auth::check(parts_.state.auth, parts_.state.lessor, identity, access);
   if (error == Error::kPermissionDenied && api::is_v2(call.method().id))
-    return v2_denial(replica_, *identity, access);
+    return v2_denial(parts_.state, *identity, access);
   return error ? Denial(api::rpc_error(*error)) : std::nullopt;
 }
 
 Authorizer::Denial Authorizer::ask_plugins(const Call& call, api::MethodId method,
                                            const auth::Access& access) {
-  AuthBackend* backend = replica_.env.host.auth;
+  AuthBackend* backend = parts_.env.host.auth;
   const auth::Identity* identity = call.caller().identity.get();
   if (backend == nullptr || !backend->authorizes() || identity == nullptr || identity->system)
     return std::nullopt;
   const Principal& principal = identity->principal;
   auth::Access all = access;
-  auth::add_lease_keys(replica_.state.lessor, &all);
-  const CallerDetails caller{auth::roles_of(replica_.state.auth, principal), call.remote()};
+  auth::add_lease_keys(parts_.state.lessor, &all);
+  const CallerDetails caller{auth::roles_of(parts_.state.auth, principal), call.remote()};
   const plugin::Status status =
       backend->authorize(principal, caller, api::method(method).path, {all.keys.data(), all.keys.size()});
   if (status.ok()) return std::nullopt;
@@ -341,12 +332,12 @@ Authorizer::Denial Authorizer::ask_plugins(const Call& call, api::MethodId metho
 }
 
 Authorizer::Denial Authorizer::check_read(Call& call, std::string_view key, std::string_view range_end) {
-  if (!replica_.state.auth.enabled()) return std::nullopt;
+  if (!parts_.state.auth.enabled()) return std::nullopt;
   auth::Access access{.level = auth::Level::kUser, .keys = {{key, range_end, false}}};
   Denial denial = identify(call, false);
   if (!denial) {
     if (const auto error =
-            auth::check(replica_.state.auth, replica_.state.lessor, call.caller().identity.get(), access))
+            auth::check(parts_.state.auth, parts_.state.lessor, call.caller().identity.get(), access))
       denial = api::rpc_error(*error);
   }
   if (!denial) denial = ask_plugins(call, call.method_id(), access);
@@ -360,12 +351,12 @@ bool Authorizer::awaits_role_edit(const Call& call, std::string_view key, std::s
                                   bool is_suspended) {
   using Loss = auth::AuthStore::Loss;
   const auth::Identity* identity = call.caller().identity.get();
-  if (!replica_.state.auth.enabled() || identity == nullptr) return false;
-  const Loss loss = replica_.state.auth.latest_loss(identity->principal);
+  if (!parts_.state.auth.enabled() || identity == nullptr) return false;
+  const Loss loss = parts_.state.auth.latest_loss(identity->principal);
   if (loss == Loss::kOther || (loss == Loss::kNone && !is_suspended)) return false;
   const auth::Access access{.level = auth::Level::kUser, .keys = {{key, range_end, false}}};
-  return auth::has_current_password(replica_.state.auth, identity->principal) &&
-         auth::check(replica_.state.auth, replica_.state.lessor, identity, access) &&
+  return auth::has_current_password(parts_.state.auth, identity->principal) &&
+         auth::check(parts_.state.auth, parts_.state.lessor, identity, access) &&
          !ask_plugins(call, call.method_id(), access);
 }
 
@@ -383,15 +374,15 @@ Authorizer::Denial Authorizer::check_lock(UnaryCall& call) {
 }
 
 Authorizer::Denial Authorizer::check_entry(const EntryView& entry) const {
-  if (!replica_.state.auth.enabled()) return std::nullopt;
+  if (!parts_.state.auth.enabled()) return std::nullopt;
   auth::Identity identity;
   const bool is_known = auth::decode_identity(entry.identity, &identity);
-  if (is_known && !identity.system && !auth::has_current_password(replica_.state.auth, identity.principal))
+  if (is_known && !identity.system && !auth::has_current_password(parts_.state.auth, identity.principal))
     return api::rpc_error(Error::kInvalidAuthToken);
   const bool needs_root = entry.kind == EntryKind::kCompaction || entry.kind == EntryKind::kAlarm;
   if (!needs_root && entry.kind != EntryKind::kLeaseGrant) return std::nullopt;
   const std::optional<Error> error =
-      auth::check(replica_.state.auth, replica_.state.lessor, is_known ? &identity : nullptr,
+      auth::check(parts_.state.auth, parts_.state.lessor, is_known ? &identity : nullptr,
                   {.level = needs_root ? auth::Level::kRoot : auth::Level::kUser});
   return error ? Denial(api::rpc_error(*error)) : std::nullopt;
 }
@@ -399,44 +390,44 @@ Authorizer::Denial Authorizer::check_entry(const EntryView& entry) const {
 // ---- Records
 
 void Authorizer::on_failed(const Call& call, const plugin::Buffer& request, const api::RpcError& error) {
-  const AuthBackend* backend = replica_.env.host.auth;
+  const AuthBackend* backend = parts_.env.host.auth;
   if (backend == nullptr || !backend->audits()) return;
   for (const Error denial :
        {Error::kPermissionDenied, Error::kUserEmpty, Error::kUserNotFound, Error::kInvalidAuthToken}) {
     if (error == api::rpc_error(denial))
-      audit(call, text_of(request), Expanded(replica_, call, request).access, error);
+      audit(call, text_of(request), Expanded(parts_.env.options, call, request).access, error);
   }
 }
 
 void Authorizer::on_login(const Call& call, Principal principal, const Denial& denial) {
   // An unknown name may be a password that was typed into the wrong field.
-  if (denial && replica_.state.auth.find_user(principal.name) == nullptr) principal.name = "(unknown user)";
+  if (denial && parts_.state.auth.find_user(principal.name) == nullptr) principal.name = "(unknown user)";
   if (denial) warn(call, "a login failed", denial->text, principal.name);
-  if (AuthBackend* backend = replica_.env.host.auth; backend != nullptr && backend->audits())
+  if (AuthBackend* backend = parts_.env.host.auth; backend != nullptr && backend->audits())
     audit_login(*backend, call, principal, denial);
 }
 
 void Authorizer::audit(const Call& call, std::string_view request, const auth::Access& access,
                        const Denial& denial) {
-  AuthBackend* backend = replica_.env.host.auth;
+  AuthBackend* backend = parts_.env.host.auth;
   if (backend == nullptr || !backend->audits()) return;
   if (call.method().id != api::MethodId::kLeaseRevoke)
     return audit_request(*backend, call, request, access, denial);
   auth::Access revoked = access;
-  auth::add_lease_keys(replica_.state.lessor, &revoked);
+  auth::add_lease_keys(parts_.state.lessor, &revoked);
   for (KeyAccess& key : revoked.keys) key.deletes = true;
   audit_request(*backend, call, request, revoked, denial);
 }
 
 bool Authorizer::has_inactive_plugin() const {
-  const AuthBackend* backend = replica_.env.host.auth;
-  return backend != nullptr && backend->authorizes() && !replica_.state.auth.enabled();
+  const AuthBackend* backend = parts_.env.host.auth;
+  return backend != nullptr && backend->authorizes() && !parts_.state.auth.enabled();
 }
 
 void Authorizer::check_plugins() {
   const bool is_inactive = has_inactive_plugin();
   if (std::exchange(has_warned_of_plugin_, is_inactive) || !is_inactive) return;
-  log_warn(replica_.env.runtime.log,
+  log_warn(parts_.env.runtime.log,
            "an authorizer plugin is loaded, but enforces nothing while authentication is disabled; run "
            "`quoratectl auth enable`");
 }
@@ -445,13 +436,13 @@ void Authorizer::check_plugins() {
 void Authorizer::warn(const Call& call, std::string_view message, std::string_view reason,
                       std::string_view user) {
   constexpr uint64_t kIntervalNs = 1'000'000'000;
-  const uint64_t now = replica_.env.now_ns();
+  const uint64_t now = parts_.env.now_ns();
   if (now < next_warning_ns_) {
     ++suppressed_warnings_;
     return;
   }
   next_warning_ns_ = now + kIntervalNs;
-  log_warn(replica_.env.runtime.log, message,
+  log_warn(parts_.env.runtime.log, message,
            {{"remote", call.remote()},
             LogField::if_present("user", clipped(user)),
             {"reason", reason},

@@ -18,23 +18,36 @@
 #include <string>
 
 #include "auth/policy.h"
+#include "server/member/member_env.h"
+#include "server/member/member_status.h"
+#include "server/member/raft_storage.h"
+#include "server/member/replication.h"
 #include "server/replication/proxyable.h"
 #include "server/rpc/call.h"
 #include "server/state/entry.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server {
-
-struct Replica;
 
 // Begins the text of the error Unavailable, if an authorizer cannot decide yet.
 inline constexpr std::string_view kUndecidedText = "etcdserver: cannot authorize the request yet: ";
 
 class Authorizer {
  public:
+  struct Parts {
+    const MemberEnv& env;
+    const MemberStatus& status;
+    const ReplicatedState& state;
+    auth::TokenTable& tokens;
+    const Late<raft::RaftCore>& raft;
+    const Late<MemberHealth>& member_health;
+    const Late<Cluster>& cluster;
+    Late<ReadBarriers>& reads;
+  };
   using Denial = std::optional<api::RpcError>;
   using Done = UniqueFunction<void(const Denial&)>;
 
-  explicit Authorizer(Replica& replica) : replica_(replica) {}
+  explicit Authorizer(const Parts& parts) : parts_(parts) {}
 
   // False: the call's requests are allowed, and there is nothing to record.
   bool applies_to(const Call& call) const;
@@ -95,7 +108,7 @@ class Authorizer {
   void audit(const Call& call, std::string_view request, const auth::Access& access, const Denial& denial);
   void warn(const Call& call, std::string_view message, std::string_view reason, std::string_view user = {});
 
-  Replica& replica_;
+  const Parts parts_;
   uint64_t next_warning_ns_ = 0;
   uint64_t suppressed_warnings_ = 0;
   bool has_warned_of_plugin_ = false;

@@ -6,7 +6,6 @@
 #include "auth/policy.h"
 #include "quorate/auth.h"
 #include "quorate/plugin/transport_intake.h"
-#include "server/member/replica.h"
 #include "server/rpc/release.h"
 #include "telemetry/log.h"
 #include "telemetry/metrics.h"
@@ -41,9 +40,11 @@ bool has_held_write_long(const Call& call, const CallUsage& usage) {
 
 }  // namespace
 
-ClientLoad::ClientLoad(Replica& replica)
-    : replica_(replica),
-      waiting_memory_(plugin::make<flow::Budget>(*replica.env.runtime.executor, kMaxWaitingBytes)) {}
+ClientLoad::ClientLoad(const MemberEnv& env, const ReplicatedState& state, Late<watch::Hub>& hub)
+    : env_(env),
+      state_(state),
+      hub_(hub),
+      waiting_memory_(plugin::make<flow::Budget>(*env.runtime.executor, kMaxWaitingBytes)) {}
 
 // The code is that of etcd's table of errors, for which its gateway answers 429.
 api::RpcError over_limit() {
@@ -59,8 +60,8 @@ void ClientLoad::set_limits(CallerLimits limits) {
 load::Client ClientLoad::client_of(const Call& call) const {
   load::Client client{.user = user_of(call.caller()), .address = load::without_port(call.remote())};
   if (const auto& identity = call.caller().identity) {
-    client.roles = auth::roles_of(replica_.state.auth, identity->principal);
-    if (!identity->principal.external) client.roles_version = replica_.state.auth.generation();
+    client.roles = auth::roles_of(state_.auth, identity->principal);
+    if (!identity->principal.external) client.roles_version = state_.auth.generation();
   }
   return client;
 }
@@ -77,7 +78,7 @@ struct ClientLoad::Waiting {
 
 void ClientLoad::admit(plugin::Ref<Call> call, CallUsage* usage, Done done) {
   if (usage->kind == CallUsage::Kind::kUnlimited || !is_own_client(*call)) return done(std::nullopt);
-  const uint64_t now = replica_.env.now_ns();
+  const uint64_t now = env_.now_ns();
   uint64_t max_delay = load::Limiter::kMaxDelayNs;
   // The client should learn of the limit, and not only see its deadline pass.
   if (call->deadline_ns() != 0)
@@ -94,7 +95,7 @@ void ClientLoad::admit(plugin::Ref<Call> call, CallUsage* usage, Done done) {
 // busy with refusals.
 void ClientLoad::attempt(std::unique_ptr<Waiting> waiting) {
   CallUsage& usage = *waiting->usage;
-  const uint64_t now = replica_.env.now_ns(), bytes = kWaitingCallBytes + usage.request_bytes;
+  const uint64_t now = env_.now_ns(), bytes = kWaitingCallBytes + usage.request_bytes;
   const bool has_memory =
       waiting->memory || (bytes <= kMaxWaitingBytes && waiting_memory_->is_available(bytes));
   // All clients share the transport's memory for large requests.
@@ -124,7 +125,7 @@ void ClientLoad::attempt(std::unique_ptr<Waiting> waiting) {
   if (is_allowed) ++delayed_;
   const uint64_t delay = is_allowed ? verdict.wait_ns : std::min(max_wait, kRetryNs);
   usage.delayed_ns += delay;
-  replica_.env.runtime.executor->at(now + delay, [this, is_allowed, waiting = std::move(waiting)]() mutable {
+  env_.runtime.executor->at(now + delay, [this, is_allowed, waiting = std::move(waiting)]() mutable {
     if (waiting->call->ended()) return;
     is_allowed ? waiting->done(std::nullopt) : attempt(std::move(waiting));
   });
@@ -133,12 +134,12 @@ void ClientLoad::attempt(std::unique_ptr<Waiting> waiting) {
 bool ClientLoad::is_refusable(const Call& call, const CallUsage& usage) const {
   if (usage.refusable != CallUsage::Refusable::kUnlessRelease)
     return usage.refusable == CallUsage::Refusable::kYes;
-  return !is_release(replica_, call.method_id(), usage);
+  return !is_release(state_, call.method_id(), usage);
 }
 
 bool ClientLoad::knows_limits_of(const Call& call, const CallUsage& usage) const {
   const Caller& caller = call.caller();
-  const bool is_unknown = caller.credentials && !caller.identity && replica_.state.auth.enabled();
+  const bool is_unknown = caller.credentials && !caller.identity && state_.auth.enabled();
   return !is_unknown || !limiter_.names_identities() || usage.kind == CallUsage::Kind::kUnlimited ||
          !is_own_client(call) || !is_refusable(call, usage);
 }
@@ -153,7 +154,7 @@ bool ClientLoad::fits_limits(const Call& call, CallUsage* usage, uint64_t bytes)
   }
   const load::Client client = client_of(call);
   const load::Verdict verdict =
-      limiter_.revise(replica_.env.now_ns(), client, usage->demand(), bytes, is_stream, &usage->estimates);
+      limiter_.revise(env_.now_ns(), client, usage->demand(), bytes, is_stream, &usage->estimates);
   if (verdict.is_allowed || has_held_write_long(call, *usage)) return true;
   usage->is_limited = true;
   log_excess(client, verdict);
@@ -167,25 +168,24 @@ void ClientLoad::hold_response(plugin::Ref<Call> call, CallUsage* usage, uint64_
   }
   if (!std::exchange(usage->is_response_limited, true)) ++delayed_;
   usage->delayed_ns += kRetryNs;
-  replica_.env.runtime.executor->at(
-      replica_.env.now_ns() + kRetryNs,
-      [this, call = std::move(call), usage, bytes, again = std::move(again)]() mutable {
-        if (call->ended()) return;
-        may_respond(*call, usage, bytes) ? again() : hold_response(call, usage, bytes, std::move(again));
-      });
+  env_.runtime.executor->at(env_.now_ns() + kRetryNs, [this, call = std::move(call), usage, bytes,
+                                                       again = std::move(again)]() mutable {
+    if (call->ended()) return;
+    may_respond(*call, usage, bytes) ? again() : hold_response(call, usage, bytes, std::move(again));
+  });
 }
 
 bool ClientLoad::may_replay(const Call& call, uint64_t bytes) {
   if (!has_limits() || !is_own_client(call)) return true;
   const load::Client client = client_of(call);
-  const load::Verdict verdict = limiter_.acquire_bytes(replica_.env.now_ns(), client, bytes);
+  const load::Verdict verdict = limiter_.acquire_bytes(env_.now_ns(), client, bytes);
   log_excess(client, verdict);
   return verdict.is_allowed;
 }
 
 uint64_t ClientLoad::max_replay_bytes(const Call& call) {
   if (!has_limits() || !is_own_client(call)) return UINT64_MAX;
-  return limiter_.max_batch_bytes(replica_.env.now_ns(), client_of(call));
+  return limiter_.max_batch_bytes(env_.now_ns(), client_of(call));
 }
 
 bool ClientLoad::may_watch(const Call& call, std::string_view key) {
@@ -196,7 +196,7 @@ bool ClientLoad::may_watch(const Call& call, std::string_view key) {
     return at == watches.end() ? 0 : at->second;
   };
   const load::Verdict verdict =
-      limiter_.check_watch(replica_.env.now_ns(), client, count(watches_of_users_, client.user),
+      limiter_.check_watch(env_.now_ns(), client, count(watches_of_users_, client.user),
                            count(watches_of_addresses_, client.address));
   if (verdict.exceeded == nullptr) return true;
   log_excess(client, verdict);
@@ -209,11 +209,11 @@ void ClientLoad::log_excess(const load::Client& client, const load::Verdict& ver
   constexpr uint64_t kMaxLinesPerSecond = 10;
   constexpr std::array<std::string_view, 3> kSubjects = {"user ", "role ", "address "};
   if (!verdict.is_news) return;
-  const uint64_t second = replica_.env.now_ns() / kLoadSecondNs;
+  const uint64_t second = env_.now_ns() / kLoadSecondNs;
   if (std::exchange(log_second_, second) != second) lines_in_second_ = 0;
   if (++lines_in_second_ > kMaxLinesPerSecond) return;
   const CallerLimit& limit = *verdict.exceeded;
-  log_warn(replica_.env.runtime.log, "a caller is over its limit",
+  log_warn(env_.runtime.log, "a caller is over its limit",
            {LogField::if_present("user", client.user.substr(0, load::kMaxCallerBytes)),
             {"remote", client.address},
             {"limit", std::string(kSubjects.at(static_cast<size_t>(limit.subject))) + limit.name},
@@ -226,7 +226,7 @@ void ClientLoad::log_excess(const load::Client& client, const load::Verdict& ver
 void ClientLoad::on_request_end(const Call& call, const CallUsage& usage, uint64_t took_ns) {
   using Kind = CallUsage::Kind;
   if (!is_own_client(call)) return;
-  const uint64_t now = replica_.env.now_ns();
+  const uint64_t now = env_.now_ns();
   const bool is_answered = usage.response_bytes != 0;
   meter_.add(now, caller_name(call), usage.key,
              {.calls = 1,
@@ -242,7 +242,7 @@ void ClientLoad::on_request_end(const Call& call, const CallUsage& usage, uint64
 }
 
 void ClientLoad::add(const Call& call, std::string_view key, const load::Counts& counts) {
-  if (is_own_client(call)) meter_.add(replica_.env.now_ns(), caller_name(call), key, counts);
+  if (is_own_client(call)) meter_.add(env_.now_ns(), caller_name(call), key, counts);
 }
 
 ClientLoad::WatchOwner ClientLoad::open_watch(const Call& call, std::string_view key, WatchOwner owner) {
@@ -255,7 +255,7 @@ ClientLoad::WatchOwner ClientLoad::open_watch(const Call& call, std::string_view
   ++owner->second;
   ++watches_of_users_[user];
   ++watches_of_addresses_[address];
-  meter_.open_watch(replica_.env.now_ns(), caller_name(user, address), key);
+  meter_.open_watch(env_.now_ns(), caller_name(user, address), key);
   return owner;
 }
 
@@ -288,13 +288,13 @@ void ClientLoad::count_behind(std::string_view key, WatchOwner owner) {
 }
 
 load::Report ClientLoad::report(load::Order order, bool totals) {
-  if (replica_.hub) replica_.hub->report_behind();
-  return meter_.report(replica_.env.now_ns(), order, totals);
+  if (hub_) hub_->report_behind();
+  return meter_.report(env_.now_ns(), order, totals);
 }
 
 void ClientLoad::write_metrics(telemetry::MetricsWriter* out) const {
   constexpr uint64_t kWindowNs = load::Meter::kWindowSeconds * kLoadSecondNs;
-  const uint64_t since = std::max(replica_.env.now_ns(), kWindowNs) - kWindowNs;
+  const uint64_t since = std::max(env_.now_ns(), kWindowNs) - kWindowNs;
   out->gauge("quorate_limited_callers", "Callers that were over an enforced limit in the last 10 s.",
              limiter_.exceeded_since(since, true));
   out->gauge("quorate_limited_callers_unenforced", "The same for limits that only report.",
@@ -306,7 +306,7 @@ void ClientLoad::write_metrics(telemetry::MetricsWriter* out) const {
 
 void ClientLoad::check_names() {
   constexpr size_t kMaxListed = 10;
-  const AuthBackend* backend = replica_.env.host.auth;
+  const AuthBackend* backend = env_.host.auth;
   const bool has_external_users =
       backend != nullptr && (backend->verifies_passwords() || backend->verifies_tokens());
   std::string listed;
@@ -314,24 +314,24 @@ void ClientLoad::check_names() {
   for (const CallerLimit& limit : limiter_.limits()) {
     if (limit.subject == CallerLimit::Subject::kAddress || limit.name == CallerLimit::kAnyUser) continue;
     const bool is_role = limit.subject == CallerLimit::Subject::kRole;
-    const bool exists = is_role ? limit.name == "root" || replica_.state.auth.roles().contains(limit.name)
-                                : has_external_users || replica_.state.auth.find_user(limit.name) != nullptr;
+    const bool exists = is_role ? limit.name == "root" || state_.auth.roles().contains(limit.name)
+                                : has_external_users || state_.auth.find_user(limit.name) != nullptr;
     if (exists || ++count > kMaxListed) continue;
     listed.append(count == 1 ? "" : ", ")
         .append(is_role ? "role " : "user ")
         .append(limit.name, 0, load::kMaxCallerBytes);
   }
   if (count != 0)
-    log_warn(replica_.env.runtime.log, "limits name users or roles that do not exist; check their spelling",
+    log_warn(env_.runtime.log, "limits name users or roles that do not exist; check their spelling",
              {{"count", count}, {"names", listed}});
 }
 
 void ClientLoad::check_identities() {
-  if (replica_.state.auth.enabled() && !std::exchange(has_checked_names_, true)) check_names();
-  const bool is_in_vain = limiter_.names_identities() && !replica_.state.auth.enabled();
+  if (state_.auth.enabled() && !std::exchange(has_checked_names_, true)) check_names();
+  const bool is_in_vain = limiter_.names_identities() && !state_.auth.enabled();
   if (std::exchange(has_warned_of_identities_, is_in_vain) || !is_in_vain) return;
   log_warn(
-      replica_.env.runtime.log,
+      env_.runtime.log,
       "authentication is disabled, so limits for roles match nobody, and limits for users match only the "
       "names in client certificates");
 }

@@ -19,15 +19,16 @@
 #include "load/limiter.h"
 #include "load/meter.h"
 #include "quorate/runtime.h"
+#include "server/member/member_env.h"
 #include "server/rpc/call.h"
+#include "server/state/replicated_state.h"
+#include "watch/hub.h"
 
 namespace quorate::telemetry {
 class MetricsWriter;
 }
 
 namespace quorate::server {
-
-struct Replica;
 
 // The error for a caller that is over its limit.
 api::RpcError over_limit();
@@ -49,7 +50,7 @@ class ClientLoad {
   // is open. Only a pointer, because every watch may have a call of its own.
   using WatchOwner = WatchOwners::value_type*;
 
-  explicit ClientLoad(Replica& replica);
+  ClientLoad(const MemberEnv& env, const ReplicatedState& state, Late<watch::Hub>& hub);
 
   void set_limits(CallerLimits limits);
 
@@ -100,7 +101,9 @@ class ClientLoad {
   void check_names();
   void log_excess(const load::Client& client, const load::Verdict& verdict);
 
-  Replica& replica_;
+  const MemberEnv& env_;
+  const ReplicatedState& state_;
+  Late<watch::Hub>& hub_;
   load::Meter meter_;
   load::Limiter limiter_;
   WatchOwners watch_owners_;

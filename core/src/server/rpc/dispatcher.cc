@@ -1,7 +1,6 @@
 #include "server/rpc/dispatcher.h"
 
 #include "peer/methods.h"
-#include "server/member/replica.h"
 #include "server/rpc/relay.h"
 #include "server/rpc/service_context.h"
 #include "wire/primitive.h"
@@ -10,12 +9,12 @@ namespace quorate::server {
 namespace {
 
 // Whether the method would respond from the empty state of a new member. Other reads wait, or are proxied.
-bool would_read_empty_state(const Replica& replica, api::MethodId id) {
+bool would_read_empty_state(const Dispatcher::Parts& parts, api::MethodId id) {
   // A founder's empty store is the cluster's first revision, so a watch can begin there.
-  if (api::is_watch(id)) return !replica.storage.raft->applied_index();
+  if (api::is_watch(id)) return !parts.raft->applied_index();
   const bool reads_at_once = id == api::MethodId::kMaintenanceHash ||
                              id == api::MethodId::kMaintenanceHashKV || id == api::MethodId::kInspectUsage;
-  return reads_at_once && !replica.state.store().applied();
+  return reads_at_once && !parts.state.store().applied();
 }
 
 std::string_view text_of(plugin::ByteView bytes) { return {bytes.chars(), bytes.size}; }
@@ -95,22 +94,21 @@ void Dispatcher::on_call(const plugin::CallInfo& info, plugin::ServerWriter* wri
 void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::ServerWriter* writer,
                        plugin::StreamReader** out) {
   const auto refuse = [&, origin = caller.origin](const api::RpcError& error) {
-    if (origin == Caller::Origin::kClient) replica_.env.metrics->rpc.on_refused(text_of(info.method), error);
+    if (origin == Caller::Origin::kClient) parts_.env.metrics->rpc.on_refused(text_of(info.method), error);
     writer->finish(static_cast<uint32_t>(error.grpc_code), {error.text.data(), error.text.size()}, {});
   };
   // A call whose deadline has as good as passed must have no effect, and the clock stands still during a loop
   // iteration.
   constexpr uint64_t kMinTimeNs = 1000;
-  if (info.deadline_ns != 0 && info.deadline_ns <= replica_.env.now_ns() + kMinTimeNs)
+  if (info.deadline_ns != 0 && info.deadline_ns <= parts_.env.now_ns() + kMinTimeNs)
     return refuse(api::context_deadline_exceeded());
-  if (replica_.status.is_halted()) return refuse(api::rpc_error(api::Error::kStopped));
-  if (replica_.status.is_joining())
+  if (parts_.status.is_halted()) return refuse(api::rpc_error(api::Error::kStopped));
+  if (parts_.status.is_joining())
     return refuse({api::GrpcCode::kUnavailable, std::string(peer::kJoiningText)});
 
   const std::string_view path = text_of(info.method);
   const bool from_peer = caller.origin == Caller::Origin::kPeer;
-  if (from_peer && path.starts_with(peer::kServicePrefix))
-    return replica_.replication.cluster->on_call(info, writer, out);
+  if (from_peer && path.starts_with(peer::kServicePrefix)) return parts_.cluster->on_call(info, writer, out);
   // The peer port may be guarded differently, so it serves no client method but MemberList, from which a new
   // member learns its id.
   const api::Method* method = api::find_method(path);
@@ -126,7 +124,7 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
         method->id == api::MethodId::kAuthenticate && writer->query(api::kV2CallerId) != nullptr;
     if (*error == api::rpc_error(api::Error::kNoLeader) && caller.origin == Caller::Origin::kClient &&
         api::is_etcd_rpc(method->id))
-      replica_.env.metrics->rpc.count_version(*method, api_version_of(info));
+      parts_.env.metrics->rpc.count_version(*method, api_version_of(info));
     if (!is_v2_login || *error != api::rpc_error(api::Error::kNotSupportedForLearner)) return refuse(*error);
   }
 
@@ -144,20 +142,18 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     if (name != "hasleader" || value != "true") continue;
     // quoratectl asks for a leader in every login, also in the one that saves a deleted directory.
     if (method->id == api::MethodId::kAuthenticate && context_.authorizer().logs_in_locally()) continue;
-    if (replica_.replication.cluster->lacks_leader() ||
-        (api::is_watch(method->id) && context_.router().lacks_source()))
+    if (parts_.cluster->lacks_leader() || (api::is_watch(method->id) && context_.router().lacks_source()))
       return api::rpc_error(api::Error::kNoLeader);
   }
-  if (!from_peer && replica_.status.is_root_setup_pending()) return member_awaits_root();
-  if (!from_peer && !replica_.status.is_state_good() && !served_with_invalid_state(method->id))
+  if (!from_peer && parts_.status.is_root_setup_pending()) return member_awaits_root();
+  if (!from_peer && !parts_.status.is_state_good() && !served_with_invalid_state(method->id))
     return member_is_repairing();
-  if (replica_.state.standby.role == StandbyRole::kBroken && !served_by_broken_standby(method->id))
-    return standby_is_broken(replica_.state.standby);
-  if (!from_peer && method->on_learner == api::OnLearner::kNo && replica_.state.is_learner())
+  if (parts_.state.standby.role == StandbyRole::kBroken && !served_by_broken_standby(method->id))
+    return standby_is_broken(parts_.state.standby);
+  if (!from_peer && method->on_learner == api::OnLearner::kNo && parts_.state.is_learner())
     return api::rpc_error(api::Error::kNotSupportedForLearner);
-  if (api::is_watch(method->id) && replica_.replication.member_health->must_refuse_streams())
-    return member_is_behind();
-  if (method->work == api::Work::kLocal && would_read_empty_state(replica_, method->id))
+  if (api::is_watch(method->id) && parts_.member_health->must_refuse_streams()) return member_is_behind();
+  if (method->work == api::Work::kLocal && would_read_empty_state(parts_, method->id))
     return member_has_no_data();
   if (method->kind == api::MethodKind::kUnary && handlers_.unary(method->id) == nullptr)
     return not_implemented(*method);
@@ -165,8 +161,8 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
 }
 
 void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
-  if (replica_.status.is_halted()) return call->finish(api::rpc_error(api::Error::kStopped));
-  call->set_auth_generation(replica_.state.auth.generation());
+  if (parts_.status.is_halted()) return call->finish(api::rpc_error(api::Error::kStopped));
+  call->set_auth_generation(parts_.state.auth.generation());
   const Handler handler = handlers_.unary(call->method_id());
   if (!context_.authorizer().applies_to(*call)) return serve(std::move(call), handler);
   context_.authorizer().authorize(
@@ -191,7 +187,7 @@ void Dispatcher::serve(plugin::Ref<UnaryCall> call, Handler handler) {
 }
 
 void Dispatcher::dispatch(StreamCall& call, plugin::Buffer message) {
-  call.set_auth_generation(replica_.state.auth.generation());
+  call.set_auth_generation(parts_.state.auth.generation());
   if (!context_.authorizer().applies_to(call)) return serve(call, std::move(message), {});
   const auto held = plugin::Ref<StreamCall>::share(&call);
   context_.authorizer().authorize(held, message, [this, held, message](const ProxyableResult& decided) {
@@ -226,8 +222,8 @@ void Dispatcher::within_limits(plugin::Ref<Call> call, plugin::Buffer request, C
   auto admitted = [this, call, usage, request = std::move(request),
                    done = std::move(done)](const Authorizer::Denial& refusal) mutable {
     if (refusal || !usage->is_limited) return done(refusal);
-    if (replica_.status.is_halted()) return call->finish(api::rpc_error(api::Error::kStopped));
-    if (!replica_.status.is_state_good()) return call->finish(member_is_repairing());
+    if (parts_.status.is_halted()) return call->finish(api::rpc_error(api::Error::kStopped));
+    if (!parts_.status.is_state_good()) return call->finish(member_is_repairing());
     context_.authorizer().check_after_wait(*call, request, std::move(done));
   };
   context_.load().admit(std::move(call), usage, std::move(admitted));

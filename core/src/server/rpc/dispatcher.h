@@ -7,12 +7,15 @@
 
 #include <optional>
 
+#include "server/member/member_env.h"
+#include "server/member/member_status.h"
+#include "server/member/raft_storage.h"
+#include "server/member/replication.h"
 #include "server/replication/proxyable.h"
 #include "server/rpc/call.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server {
-
-struct Replica;
 
 using Handler = void (*)(ServiceContext&, plugin::Ref<UnaryCall>);
 
@@ -37,8 +40,16 @@ bool served_by_broken_standby(api::MethodId id);
 
 class Dispatcher {
  public:
-  Dispatcher(Replica& replica, ServiceContext& context, HandlerTable handlers)
-      : replica_(replica), context_(context), handlers_(handlers) {}
+  struct Parts {
+    const MemberEnv& env;
+    const MemberStatus& status;
+    const ReplicatedState& state;
+    const Late<raft::RaftCore>& raft;
+    const Late<MemberHealth>& member_health;
+    Late<Cluster>& cluster;
+  };
+  Dispatcher(const Parts& parts, ServiceContext& context, HandlerTable handlers)
+      : parts_(parts), context_(context), handlers_(handlers) {}
 
   // A call from a transport. The contract is that of plugin::CallHandler::on_call.
   void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer, plugin::StreamReader** out);
@@ -59,7 +70,7 @@ class Dispatcher {
   void within_limits(plugin::Ref<Call> call, plugin::Buffer request, CallUsage* usage,
                      UniqueFunction<void(const std::optional<api::RpcError>&)> done);
 
-  Replica& replica_;
+  const Parts parts_;
   ServiceContext& context_;
   const HandlerTable handlers_;
 };

@@ -12,16 +12,15 @@
 #include "flow/retry_queue.h"
 #include "flow/wait_stats.h"
 #include "runtime/semaphore.h"
+#include "server/member/member_env.h"
 
 namespace quorate::server {
-
-struct Replica;
 
 class Limits {
  public:
   using Counter = std::shared_ptr<uint64_t>;
 
-  explicit Limits(const Replica& replica);
+  explicit Limits(const MemberEnv& env);
 
   // Drops whatever waits for a semaphore.
   void drop_waiters();

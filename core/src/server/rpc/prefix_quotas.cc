@@ -4,7 +4,6 @@
 #include <boost/container/small_vector.hpp>
 
 #include "api/quota_error.h"
-#include "server/member/replica.h"
 #include "server/state/txn.h"
 #include "telemetry/log.h"
 #include "telemetry/metrics.h"
@@ -52,19 +51,17 @@ void PrefixQuotas::set_quotas(std::vector<PrefixQuota> quotas) {
     prefixes.push_back(quota.prefix);
     State& state = states_.emplace_back(old != before.end() ? *old : State());
     state.quota = std::move(quota);
-    if (!state.in_flight) state.in_flight = std::make_shared<WritesInFlight>(*replica_.env.runtime.executor);
+    if (!state.in_flight) state.in_flight = std::make_shared<WritesInFlight>(*env_.runtime.executor);
   }
   for (const State& state : before) state.in_flight->waiters->wake();
   prefixes_ = prefixes.empty() ? nullptr : std::make_shared<const mvcc::PrefixSet>(std::move(prefixes));
 }
 
 void PrefixQuotas::tick() {
-  if (replica_.state.has_store()) counters();
+  if (state_.has_store()) counters();
 }
 
-const mvcc::PrefixCounters& PrefixQuotas::counters() {
-  return replica_.state.store().count_prefixes(prefixes_);
-}
+const mvcc::PrefixCounters& PrefixQuotas::counters() { return state_.store().count_prefixes(prefixes_); }
 
 bool PrefixQuotas::admit_puts(UnaryCall& call, const api::PutRequest& request, Retry retry) {
   Put put;
@@ -95,8 +92,8 @@ bool PrefixQuotas::check(UnaryCall& call, const api::PutRequest& request, Retry 
                             used.keys + state.in_flight->sum.keys + kNearLimitKeys};
   if (!request.ignore_value && !exceeds(state.quota, highest, true)) return true;
   // This member's counters may be stale. The leader serves the call, and decides.
-  if (replica_.replication.member_health->must_proxy()) return true;
-  if (const std::optional<mvcc::KeyVersion> live = replica_.state.store().get(request.key))
+  if (member_health_->must_proxy()) return true;
+  if (const std::optional<mvcc::KeyVersion> live = state_.store().get(request.key))
     out->demand = {out->demand.bytes + (request.ignore_value ? live->record_size : 0), 0};
   return check_near_limit(call, used, retry, *out);
 }
@@ -108,9 +105,9 @@ bool PrefixQuotas::check_near_limit(UnaryCall& call, const mvcc::UsageSums& used
   const bool is_new_key = put.demand.keys != 0;
   if (exceeds(quota, {used.bytes(), used.keys}, is_new_key)) {
     ++state.exceeded;
-    if (replica_.env.now_ns() >= state.next_log_ns) {
-      state.next_log_ns = replica_.env.now_ns() + kQuotaLogIntervalNs;
-      log_warn(replica_.env.runtime.log, "a prefix has used up its quota",
+    if (env_.now_ns() >= state.next_log_ns) {
+      state.next_log_ns = env_.now_ns() + kQuotaLogIntervalNs;
+      log_warn(env_.runtime.log, "a prefix has used up its quota",
                {{"prefix", quota.prefix},
                 {"current-bytes", used.current_bytes},
                 {"history-bytes", used.history_bytes},
@@ -145,7 +142,7 @@ void PrefixQuotas::describe(std::string_view prefix, wire::Arena& arena,
 }
 
 void PrefixQuotas::write_metrics(telemetry::MetricsWriter* out) {
-  if (!replica_.state.has_store()) return;
+  if (!state_.has_store()) return;
   for (size_t i = 0; i < states_.size(); ++i) {
     const PrefixQuota& quota = states_[i].quota;
     const mvcc::UsageSums& used = counters()[i].sums;

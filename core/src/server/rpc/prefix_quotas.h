@@ -10,7 +10,10 @@
 #include "api/messages_inspect.h"
 #include "mvcc/usage/prefix_counters.h"
 #include "quorate/caller_limits.h"
+#include "server/member/member_env.h"
+#include "server/member/replication.h"
 #include "server/rpc/call.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::telemetry {
 class MetricsWriter;
@@ -18,13 +21,12 @@ class MetricsWriter;
 
 namespace quorate::server {
 
-struct Replica;
-
 class PrefixQuotas {
  public:
   using Retry = void (*)(ServiceContext&, plugin::Ref<UnaryCall>);
 
-  explicit PrefixQuotas(Replica& replica) : replica_(replica) {}
+  PrefixQuotas(const MemberEnv& env, ReplicatedState& state, const Late<MemberHealth>& member_health)
+      : env_(env), state_(state), member_health_(member_health) {}
 
   // REQUIRES: no prefix is empty or begins with another.
   void set_quotas(std::vector<PrefixQuota> quotas);
@@ -60,7 +62,9 @@ class PrefixQuotas {
   bool check(UnaryCall& call, const api::PutRequest& request, Retry retry, Put* out);
   bool check_near_limit(UnaryCall& call, const mvcc::UsageSums& used, Retry retry, const Put& put);
 
-  Replica& replica_;
+  const MemberEnv& env_;
+  ReplicatedState& state_;
+  const Late<MemberHealth>& member_health_;
   std::shared_ptr<const mvcc::PrefixSet> prefixes_;  // null: there are none
   std::vector<State> states_;                        // in its order
 };

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "server/member/replica.h"
+#include "server/state/replicated_state.h"
 #include "wire/codec.h"
 
 namespace quorate::server {
@@ -30,19 +30,18 @@ bool only_releases(const mvcc::Store& store, const api::TxnRequest& txn) {
 
 }  // namespace
 
-bool is_release(Replica& replica, api::MethodId method, const CallUsage& usage) {
+bool is_release(const ReplicatedState& state, api::MethodId method, const CallUsage& usage) {
   wire::Arena arena(256u << 10);
   if (api::TxnRequest txn; method == api::MethodId::kKVTxn)
     return wire::decode(&txn, usage.request, arena) == wire::DecodeError::kNone &&
-           only_releases(replica.state.store(), txn);
+           only_releases(state.store(), txn);
   if (api::DeleteRangeRequest request; method == api::MethodId::kKVDeleteRange) {
     return wire::decode(&request, usage.request, arena) == wire::DecodeError::kNone &&
-           may_be_lock(replica.state.store(), request.key, request.range_end);
+           may_be_lock(state.store(), request.key, request.range_end);
   }
   if (v2::Request request; method == api::MethodId::kV2Write)
-    return v2::decode(usage.request, &request) && request.deletes() &&
-           replica.state.v2.may_be_lock(request.path);
-  return may_be_lock(replica.state.store(), usage.key, {});
+    return v2::decode(usage.request, &request) && request.deletes() && state.v2.may_be_lock(request.path);
+  return may_be_lock(state.store(), usage.key, {});
 }
 
 }  // namespace quorate::server

@@ -6,10 +6,10 @@
 
 namespace quorate::server {
 
-struct Replica;
+class ReplicatedState;
 
 // Whether it only deletes single keys that have a lease or a TTL. An absent key counts too: this member may
 // not have applied its creation yet. REQUIRES: `usage` is CallUsage::Refusable::kUnlessRelease.
-bool is_release(Replica& replica, api::MethodId method, const CallUsage& usage);
+bool is_release(const ReplicatedState& state, api::MethodId method, const CallUsage& usage);
 
 }  // namespace quorate::server

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "server/member/replica.h"
 #include "server/rpc/own_call.h"
 #include "server/rpc/request_limits.h"
 #include "server/rpc/service_context.h"
@@ -35,8 +34,7 @@ void Requests::propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome an
 
 void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call,
                        OnOutcome answer) {
-  if (proposed_size(request.size(), replica_.state.membership.self) >
-      max_request_bytes(replica_.env.options, call->caller()))
+  if (proposed_size(request.size(), membership_.self) > max_request_bytes(env_.options, call->caller()))
     return call->finish(api::rpc_error(api::Error::kRequestTooLarge));
   router_.serve(std::move(call), kind <= EntryKind::kLeaseRevoke ? Need::kKeyWrite : Need::kOtherWrite,
                 [this, kind, request = std::move(request), answer = std::move(answer)](UnaryCall& c) mutable {
@@ -47,7 +45,7 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
 
 void Requests::propose_here(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call,
                             OnOutcome answer) {
-  Proposals& proposals = *replica_.replication.proposals;
+  Proposals& proposals = *replication_.proposals;
   const MaybeError refusal = proposals.refusal();
   if (refusal ? *refusal == api::rpc_error(api::Error::kRequestTooManyRequests)
               : proposals.postponed().has_waiters_ahead()) {
@@ -73,43 +71,39 @@ void Requests::propose_here(EntryKind kind, plugin::Buffer request, plugin::Ref<
   call->on_outcome(refused);
 }
 
-void Requests::read_index(ReadWaiter waiter) { replica_.replication.reads->wait(std::move(waiter)); }
+void Requests::read_index(ReadWaiter waiter) { replication_.reads->wait(std::move(waiter)); }
 
 // A transport lets few calls of a connection be worked on at a time. Between distant members that would limit
 // its client to so many for each round trip, so small calls that wait for the cluster count against memory
 // instead.
 void Requests::admit_next_call(UnaryCall& call) {
   constexpr uint64_t kCallBytes = 4096;
-  if (!replica_.replication.cluster->is_distant() || call.message().size() >= kCallBytes) return;
-  const size_t waiting = replica_.replication.proposals->size() + replica_.replication.reads->size();
-  if (waiting * kCallBytes < replica_.env.options.budget.proposals()) call.release_slot();
+  if (!replication_.cluster->is_distant() || call.message().size() >= kCallBytes) return;
+  const size_t waiting = replication_.proposals->size() + replication_.reads->size();
+  if (waiting * kCallBytes < env_.options.budget.proposals()) call.release_slot();
 }
 
 void Requests::when_applied(Index index, Task task) {
-  replica_.replication.apply_queue->when_applied(index, std::move(task));
+  replication_.apply_queue->when_applied(index, std::move(task));
 }
 
-bool Requests::must_refuse_streams() const {
-  return replica_.replication.member_health->must_refuse_streams();
-}
+bool Requests::must_refuse_streams() const { return replication_.member_health->must_refuse_streams(); }
 
 void Requests::ask_leader(const Call& call, AskCall ask, bool repeatable,
                           UniqueFunction<void(const LeaderAnswer&)> done) {
   ask.caller = encode_caller(call.caller(), call.remote());
-  replica_.replication.leader_client->ask(std::move(ask), replica_.env.now_ns() + timeout_ns(), repeatable,
-                                          std::move(done));
+  replication_.leader_client->ask(std::move(ask), env_.now_ns() + timeout_ns(), repeatable, std::move(done));
 }
 
 void Requests::call_leader(std::string_view method, plugin::Buffer request, uint64_t timeout_ns,
                            UniqueFunction<void(const api::RpcError&, plugin::Buffer)> done) {
-  replica_.replication.leader_client->call(method, std::move(request), replica_.env.now_ns() + timeout_ns,
-                                           std::move(done));
+  replication_.leader_client->call(method, std::move(request), env_.now_ns() + timeout_ns, std::move(done));
 }
 
-uint64_t Requests::timeout_ns() const { return replica_.env.request_timeout_ns(); }
+uint64_t Requests::timeout_ns() const { return env_.request_timeout_ns(); }
 
 api::RpcError Requests::timeout_error(uint64_t since_ns) const {
-  return replica_.replication.cluster->timeout_error(since_ns);
+  return replication_.cluster->timeout_error(since_ns);
 }
 
 }  // namespace quorate::server

@@ -6,6 +6,8 @@
 #include <optional>
 #include <string_view>
 
+#include "server/member/member_env.h"
+#include "server/member/replication.h"
 #include "server/replication/leader_call.h"
 #include "server/rpc/call.h"
 #include "server/state/applier.h"
@@ -13,14 +15,13 @@
 namespace quorate::server {
 
 class CallRouter;
-struct Replica;
-
 class Requests {
  public:
   using OnOutcome = UniqueFunction<void(UnaryCall&, Outcome&)>;
   using ReadWaiter = UniqueFunction<void(const std::optional<api::RpcError>&)>;
 
-  Requests(Replica& replica, CallRouter& router) : replica_(replica), router_(router) {}
+  Requests(const MemberEnv& env, const Membership& membership, Replication& replication, CallRouter& router)
+      : env_(env), membership_(membership), replication_(replication), router_(router) {}
 
   // Proposes the call's request, or `request` in its place, unless the router sends the call elsewhere.
   void propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome answer);
@@ -49,7 +50,9 @@ class Requests {
  private:
   void propose_here(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call, OnOutcome answer);
 
-  Replica& replica_;
+  const MemberEnv& env_;
+  const Membership& membership_;
+  Replication& replication_;
   CallRouter& router_;
 };
 

@@ -12,6 +12,7 @@
 #include "quorate/options.h"
 #include "quorate/sha256.h"
 #include "runtime/scope.h"
+#include "server/member/replica.h"
 #include "server/replication/slow_log.h"
 #include "server/rpc/admin.h"
 #include "server/rpc/authorizer.h"
@@ -113,7 +114,7 @@ class ServiceContext {
   Admin admin_;
   Dispatcher dispatcher_;
   LockCleaner lock_cleaner_{*this};
-  StreamRecheck recheck_{replica_, calls_};
+  StreamRecheck recheck_;
 };
 
 // The most memory that a decoded request may take beside its bytes: an empty element of two bytes decodes to

@@ -4,7 +4,6 @@
 
 #include "auth/policy.h"
 #include "base/assert.h"
-#include "server/member/replica.h"
 #include "wire/codec.h"
 
 namespace quorate::server {
@@ -25,15 +24,15 @@ bool adds_data(const raft::Entry& entry) {
 }  // namespace
 
 int64_t StorageQuota::limit() const {
-  return replica_.env.options.quota_bytes == 0 ? kDefaultQuotaBytes : replica_.env.options.quota_bytes;
+  return parts_.env.options.quota_bytes == 0 ? kDefaultQuotaBytes : parts_.env.options.quota_bytes;
 }
 
 uint64_t StorageQuota::used() const {
-  const uint64_t logical = replica_.state.store().logical_size() + replica_.state.v2.bytes() +
-                           kLeaseBytes * replica_.state.lessor.size();
-  if (!replica_.env.engine_is_volatile()) return logical;
+  const uint64_t logical = parts_.state.store().logical_size() + parts_.state.v2.bytes() +
+                           kLeaseBytes * parts_.state.lessor.size();
+  if (!parts_.env.engine_is_volatile()) return logical;
   // With a volatile engine the log is never truncated, so its full segments are what fills the disk.
-  return std::max(logical, replica_.storage.wal->stats().full_segment_bytes);
+  return std::max(logical, parts_.wal->stats().full_segment_bytes);
 }
 
 bool StorageQuota::admit(uint64_t bytes) {
@@ -43,23 +42,23 @@ bool StorageQuota::admit(uint64_t bytes) {
 }
 
 void StorageQuota::on_applied(const raft::Entry& entry) {
-  if (is_used_up() && !replica_.state.alarms.active(api::AlarmType::kNoSpace) && adds_data(entry))
+  if (is_used_up() && !parts_.state.alarms.active(api::AlarmType::kNoSpace) && adds_data(entry))
     propose_alarm();
 }
 
 void StorageQuota::propose_alarm() {
-  const Alarms::Alarm alarm{replica_.state.membership.self, api::AlarmType::kNoSpace};
-  if (replica_.state.alarms.has(alarm) || is_alarm_in_flight_) return;
+  const Alarms::Alarm alarm{parts_.state.membership.self, api::AlarmType::kNoSpace};
+  if (parts_.state.alarms.has(alarm) || is_alarm_in_flight_) return;
   const api::AlarmRequest request{
       .action = api::AlarmRequest::AlarmAction::kActivate, .memberID = alarm.member, .alarm = alarm.type};
   is_alarm_in_flight_ = true;
-  const auto error = replica_.replication.proposals->propose(
-      encode_entry(EntryKind::kAlarm, wire::encode_to_string(request),
-                   auth::system_identity(replica_.state.auth)),
-      [this](Outcome&) {
-        QUORATE_ASSERT(is_alarm_in_flight_, "a proposal has one outcome");
-        is_alarm_in_flight_ = false;
-      });
+  const auto error =
+      parts_.proposals->propose(encode_entry(EntryKind::kAlarm, wire::encode_to_string(request),
+                                             auth::system_identity(parts_.state.auth)),
+                                [this](Outcome&) {
+                                  QUORATE_ASSERT(is_alarm_in_flight_, "a proposal has one outcome");
+                                  is_alarm_in_flight_ = false;
+                                });
   if (error) is_alarm_in_flight_ = false;  // the next refused write tries again
 }
 

@@ -12,17 +12,25 @@
 #include <cstdint>
 
 #include "raft/message.h"
+#include "server/member/member_env.h"
+#include "server/member/raft_storage.h"
+#include "server/member/replication.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server {
 
-struct Replica;
-
 class StorageQuota {
  public:
+  struct Parts {
+    const MemberEnv& env;
+    const ReplicatedState& state;
+    const Late<wal::Wal>& wal;
+    Late<Proposals>& proposals;
+  };
   // What one lease counts for.
   static constexpr uint64_t kLeaseBytes = 64;
 
-  explicit StorageQuota(Replica& replica) : replica_(replica) {}
+  explicit StorageQuota(const Parts& parts) : parts_(parts) {}
 
   // Returns the quota in bytes, or a negative number if there is none.
   int64_t limit() const;
@@ -39,7 +47,7 @@ class StorageQuota {
   bool fits(uint64_t bytes) const { return limit() < 0 || static_cast<int64_t>(used() + bytes) < limit(); }
   void propose_alarm();
 
-  Replica& replica_;
+  const Parts parts_;
   bool is_alarm_in_flight_ = false;
 };
 

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/durations.h"
 #include "quorate/plugin/auth_revocation.h"
-#include "server/member/replica.h"
 #include "server/rpc/service_context.h"
 
 namespace quorate::server {
@@ -41,8 +40,9 @@ api::RpcError ending_of(const Call& call, const api::RpcError& error) {
 
 }  // namespace
 
-StreamRecheck::StreamRecheck(Replica& replica, CallRegistry& calls)
-    : replica_(replica), calls_(calls), scope_(replica.env.runtime.executor) {}
+StreamRecheck::StreamRecheck(const MemberEnv& env, ReplicatedState& state,
+                             const Late<MemberHealth>& member_health, CallRegistry& calls)
+    : env_(env), state_(state), member_health_(member_health), calls_(calls), scope_(env.runtime.executor) {}
 
 void StreamRecheck::on_allowed(Call& call) {
   const Caller& caller = call.caller();
@@ -62,7 +62,7 @@ void StreamRecheck::tick() {
   for (auto entry = tokens_.begin(); entry != tokens_.end();) {
     Token& token = entry->second;
     std::erase_if(token.calls, [](const auto& call) { return call->ended(); });
-    if (!token.calls.empty() && replica_.state.auth.enabled()) check_token(entry);
+    if (!token.calls.empty() && state_.auth.enabled()) check_token(entry);
     entry = token.calls.empty() && !token.is_pending ? tokens_.erase(entry) : std::next(entry);
   }
   verify_due();
@@ -71,15 +71,15 @@ void StreamRecheck::tick() {
 
 void StreamRecheck::check_token(Tokens::iterator entry) {
   Token& token = entry->second;
-  const uint64_t now = replica_.env.now_ns();
-  const AuthBackend* backend = replica_.env.host.auth;
+  const uint64_t now = env_.now_ns();
+  const AuthBackend* backend = env_.host.auth;
   if (auth::index_of_token(entry->first)) {
-    if (const auto identity = replica_.state.tokens.find(entry->first, now)) {
+    if (const auto identity = state_.tokens.find(entry->first, now)) {
       token.was_found = true;
       return accept(token, identity->principal);
     }
     // A member that cannot follow the log does not learn of new logins.
-    if (token.was_found || !replica_.replication.member_health->must_proxy())
+    if (token.was_found || !member_health_->must_proxy())
       return end_calls(token, api::rpc_error(api::Error::kInvalidAuthToken));
   } else if (now >= token.due_ns && !token.is_pending && backend != nullptr && backend->verifies_tokens()) {
     token.is_pending = true;
@@ -101,14 +101,14 @@ void StreamRecheck::verify_due() {
     auto verified = [this, &token = entry->second](const plugin::Status& status, const Principal& principal) {
       --verifying_;
       token.is_pending = false;
-      token.due_ns = replica_.env.now_ns() + kSecond;
+      token.due_ns = env_.now_ns() + kSecond;
       const bool is_refused =
           status.code() == plugin::Code::kInvalid || status.code() == plugin::Code::kNotFound;
       if (status.ok()) accept(token, principal);
       if (is_refused) end_calls(token, api::rpc_error(api::Error::kInvalidAuthToken));
       verify_due();
     };
-    replica_.env.host.auth->verify_token(entry->first, scope_.guard(std::move(verified)));
+    env_.host.auth->verify_token(entry->first, scope_.guard(std::move(verified)));
   }
 }
 
@@ -118,9 +118,9 @@ void StreamRecheck::accept(Token& token, const Principal& principal) {
     end_calls(token, roles_have_changed());
     token.principal = principal;
   }
-  const uint64_t unix_ns = replica_.env.runtime.executor->clock().unix_ns(), unix_s = unix_ns / kSecond;
+  const uint64_t unix_ns = env_.runtime.executor->clock().unix_ns(), unix_s = unix_ns / kSecond;
   const uint64_t expires_s = std::clamp(principal.expires_unix_s, unix_s + 1, unix_s + kMaxSeconds);
-  token.due_ns = replica_.env.now_ns() + (expires_s * kSecond - unix_ns);
+  token.due_ns = env_.now_ns() + (expires_s * kSecond - unix_ns);
   token.give_up_ns = token.due_ns + plugin::kRecheckGraceSeconds * kSecond;
 }
 
@@ -132,18 +132,18 @@ void StreamRecheck::end_calls(Token& token, const api::RpcError& error) {
 }
 
 void StreamRecheck::check_policy() {
-  AuthBackend* backend = replica_.env.host.auth;
+  AuthBackend* backend = env_.host.auth;
   // A round ends before the next begins, so that frequent changes leave no stream out.
   if (backend == nullptr || !backend->authorizes() || (!visits_.empty() && !visits_.back().error)) return;
   const uint64_t version = backend->policy_version();
-  if (std::exchange(policy_version_, version) == version || !replica_.state.auth.enabled()) return;
+  if (std::exchange(policy_version_, version) == version || !state_.auth.enabled()) return;
   calls_.for_each([this](Call& call) { visits_.push_back({plugin::Ref<Call>::share(&call), nullptr}); });
   schedule_visits();
 }
 
 void StreamRecheck::schedule_visits() {
   if (visits_.empty() || std::exchange(is_scheduled_, true)) return;
-  replica_.env.runtime.executor->post(scope_.guard([this] { make_visits(); }));
+  env_.runtime.executor->post(scope_.guard([this] { make_visits(); }));
 }
 
 void StreamRecheck::make_visits() {

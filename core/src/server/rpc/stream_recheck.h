@@ -9,16 +9,18 @@
 
 #include "quorate/auth.h"
 #include "runtime/scope.h"
+#include "server/member/member_env.h"
+#include "server/member/replication.h"
 #include "server/rpc/call.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server {
 
 class CallRegistry;
-struct Replica;
-
 class StreamRecheck {
  public:
-  StreamRecheck(Replica& replica, CallRegistry& calls);
+  StreamRecheck(const MemberEnv& env, ReplicatedState& state, const Late<MemberHealth>& member_health,
+                CallRegistry& calls);
 
   // A request of the call was allowed. Ends the call if its token has named another principal before.
   void on_allowed(Call& call);
@@ -48,7 +50,9 @@ class StreamRecheck {
   void schedule_visits();
   void make_visits();
 
-  Replica& replica_;
+  const MemberEnv& env_;
+  ReplicatedState& state_;
+  const Late<MemberHealth>& member_health_;
   CallRegistry& calls_;
   Tokens tokens_;
   std::deque<Tokens::iterator> due_;
