@@ -93,7 +93,10 @@ class Server final : public Node {
   std::unique_ptr<LeaseKeeper> leases_;
   PeerService peer_service_;
   NodeMonitor monitor_{replica_, context_, repair_};
-  Standby standby_{replica_, context_, [this] { leases_->take_over(); }};
+  Standby standby_{{replica_.env, replica_.state, replica_.replication.reads, replica_.replication.proposals,
+                    replica_.replication.apply_queue, replica_.hub},
+                   context_,
+                   [this] { leases_->take_over(); }};
   DirectoryMonitor directory_monitor_{replica_.env.runtime, [this](const std::string& error) {
                                         replica_.replication.appender->set_directory_error(error);
                                       }};

@@ -38,8 +38,8 @@ AuthCopy::AuthCopy(Session& session, SourceClient::Done<backup::StateRecords> do
     : session_(session),
       done_(std::move(done)),
       scope_(session.executor()),
-      download_(new Download{*session.replica.env.runtime.files,
-                             session.replica.env.data_dir.member_directory() + "/source-snapshot.tmp"}) {
+      download_(new Download{*session.env.runtime.files,
+                             session.env.data_dir.member_directory() + "/source-snapshot.tmp"}) {
   stream_ = session.source.open(
       {.method = api::MethodId::kMaintenanceSnapshot,
        .request = wire::encode_to_buffer(api::SnapshotRequest()),

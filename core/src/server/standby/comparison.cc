@@ -15,18 +15,18 @@ constexpr uint64_t kMinPauseNs = 10 * kSecond;
 
 void Comparison::tick(bool is_due) {
   is_due_ = is_due_ || is_due;
-  const uint64_t now = session_.replica.env.now_ns();
+  const uint64_t now = session_.env.now_ns();
   if (waiters_.empty()) source_.reset();
   if (!waiters_.empty() || now < earliest_ns_ || !follower_.is_verified() ||
       session_.state().role != StandbyRole::kFollowing)
     return;
-  const uint64_t interval_s = session_.replica.env.options.standby.compare_interval_ns / kSecond;
+  const uint64_t interval_s = session_.env.options.standby.compare_interval_ns / kSecond;
   const uint64_t age_s = session_.executor()->clock().unix_ns() / kSecond - session_.state().compared_unix_s;
   if (!is_due_ && session_.state().compared_revision != 0 && (interval_s == 0 || age_s < interval_s)) return;
   is_due_ = false;
   run([this, now](const api::RpcError& error) {
     // Unprompted comparisons take at most a tenth of the source's time.
-    const uint64_t ended = session_.replica.env.now_ns();
+    const uint64_t ended = session_.env.now_ns();
     earliest_ns_ = ended + std::max(backoff_ns(kMinPauseNs, failures_, 3600 * kSecond), 9 * (ended - now));
     if (error.ok()) return;
     is_due_ = true;
@@ -47,9 +47,9 @@ void Comparison::connect() {
   scope_.after(0, [this] {
     source_.reset();
     // The members forward their clients' calls to the first URL that works.
-    options_ = session_.replica.env.options.standby;
+    options_ = session_.env.options.standby;
     std::reverse(options_.urls.begin(), options_.urls.end());
-    source_ = std::make_unique<SourceClient>(session_.executor(), session_.replica.env.host.source, options_,
+    source_ = std::make_unique<SourceClient>(session_.executor(), session_.env.host.source, options_,
                                              session_.state().source_cluster);
     source_->accepts = [this](const api::StatusResponse& status, size_t round) {
       const uint64_t member = status.header->member_id;
@@ -74,7 +74,7 @@ void Comparison::connect() {
 void Comparison::ping() {
   scope_.after(5 * kSecond, [this] {
     source_->call_raw({api::MethodId::kHealthCheck, wire::encode_to_buffer(api::HealthCheckRequest()),
-                       session_.replica.env.now_ns() + 20 * kSecond},
+                       session_.env.now_ns() + 20 * kSecond},
                       scope_.guard([this](const api::RpcError& error, bool, const plugin::Buffer&) {
                         error.grpc_code == api::GrpcCode::kUnavailable ? finish(error) : ping();
                       }));
@@ -132,8 +132,8 @@ void Comparison::align(const Hash& source) {
 }
 
 void Comparison::hash(int64_t revision, UniqueFunction<void(const mvcc::Store::Hash&)> done) {
-  session_.replica.state.store().hash_kv_bumped(revision, session_.state().source_bump,
-                                                scope_.guard(std::move(done)), {});
+  session_.replicated.store().hash_kv_bumped(revision, session_.state().source_bump,
+                                             scope_.guard(std::move(done)), {});
 }
 
 void Comparison::judge(const Hash& source, const mvcc::Store::Hash& own) {

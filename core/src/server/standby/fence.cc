@@ -28,7 +28,7 @@ void Fence::on_role(Poller* poller) {
   scope_.reset();
   poller_ = poller;
   const StandbyState& state = session_.state();
-  deadline_ns_ = session_.replica.env.now_ns() + kAttemptNs;
+  deadline_ns_ = session_.env.now_ns() + kAttemptNs;
   if (state.role == StandbyRole::kFencing) return raise();
   if (state.role != StandbyRole::kPrimary && state.attempts != 0) return lift();
   if (state.forced && !state.source_fenced && state.source_cluster != 0) raise_late();
@@ -77,7 +77,7 @@ void Fence::promote(const Poller::Reading& reading) {
 }
 
 void Fence::retry(const api::RpcError& error) {
-  if (session_.replica.env.now_ns() >= deadline_ns_) return abort(error.text);
+  if (session_.env.now_ns() >= deadline_ns_) return abort(error.text);
   scope_.after(kRetryNs, [this] { raise(); });
 }
 
@@ -98,8 +98,7 @@ void Fence::lift() {
         if (own == fences.end())
           return scope_.after(error.ok() ? kCheckAgainNs : 10 * kRetryNs, [this] { lift(); });
         set_fence(session_.source, *own, false, scope_.guard([this](const api::RpcError& failure) {
-          if (failure.ok())
-            log_info(session_.replica.env.runtime.log, "lifted the fence of an aborted promotion");
+          if (failure.ok()) log_info(session_.env.runtime.log, "lifted the fence of an aborted promotion");
           scope_.after(10 * kRetryNs, [this] { lift(); });
         }));
       }));
@@ -108,7 +107,7 @@ void Fence::lift() {
 void Fence::raise_late() {
   const auto again = [this] { scope_.after(kCheckAgainNs, [this] { raise_late(); }); };
   // This cluster has been fenced in turn, and its old source may be the new primary.
-  if (session_.replica.state.alarms.active(api::AlarmType::kCorrupt)) return again();
+  if (session_.replicated.alarms.active(api::AlarmType::kCorrupt)) return again();
   set_fence(session_.source, session_.state().fence(), true,
             scope_.guard([this, again](const api::RpcError& error) {
               if (!error.ok()) return again();

@@ -98,7 +98,7 @@ void Follower::fail(const std::string& cause) {
 
 void Follower::tick(int64_t source_revision) {
   if (!watch_) return;
-  const uint64_t now = session_.replica.env.now_ns();
+  const uint64_t now = session_.env.now_ns();
   const bool is_current = is_verified_ && assembler_->position().revision >= source_revision;
   if (is_paused_ || is_current) progress_ns_ = now;
   if (is_verified_ && progress_ns_ > watch_began_ns_ + 10 * kSecond) {
@@ -120,7 +120,7 @@ void Follower::tick(int64_t source_revision) {
 void Follower::connect() {
   // The last watch's entries decide where this one starts.
   if (proposed_entries_ != 0) return attempt_.after(kMillisecond, [this] { connect(); });
-  start_ = {session_.revision(), static_cast<int64_t>(session_.replica.state.store().keys())};
+  start_ = {session_.revision(), static_cast<int64_t>(session_.replicated.store().keys())};
   session_.source.call<api::AuthRoleListResponse>(
       MethodId::kAuthRoleList, api::AuthRoleListRequest(),
       attempt_.guard([this](const api::RpcError& error, const api::AuthRoleListResponse&) {
@@ -173,7 +173,7 @@ void Follower::check_keys() {
 // Feeds this standby's own last revisions to the assembler, for their digests.
 void Follower::read_history(mvcc::Revision from) {
   if (from.main > start_.revision) return watch(start_of_overlap());
-  session_.replica.state.store().history(
+  session_.replicated.store().history(
       from, kHistoryStepBytes, false, attempt_.guard([this](const mvcc::Store::History& history) {
         if (history.error != mvcc::ReadError::kNone) return restart("cannot read the standby's own history");
         for (const mvcc::Event& event : history.events) {
@@ -206,7 +206,7 @@ void Follower::watch(int64_t start) {
   assembler_.emplace(start_, std::string(assembler_->digests()));
   assembler_->begin_watch(start);
   is_unproven_ = is_unproven_ || (start > start_.revision && start_.revision > 1);
-  progress_ns_ = watch_began_ns_ = session_.replica.env.now_ns();
+  progress_ns_ = watch_began_ns_ = session_.env.now_ns();
   has_fragments_ = std::exchange(needs_fragments_, false);
   constexpr std::string_view kAll("\0", 1);
   const api::WatchCreateRequest create{
@@ -230,7 +230,7 @@ void Follower::on_verified() {
     return;
   }
   StandbyCommand bind{.kind = StandbyCommand::Kind::kBind, .cluster = session_.source.cluster()};
-  session_.replica.env.runtime.random->fill(&bind.fence, sizeof bind.fence);
+  session_.env.runtime.random->fill(&bind.fence, sizeof bind.fence);
   bind.fence >>= 1;
   // The next attempt finds the standby bound, or binds it.
   stop();
@@ -263,7 +263,7 @@ void Follower::on_message(const plugin::Buffer& message) {
   }
   // A progress notification may come between fragments.
   if (!response.events.empty()) {
-    progress_ns_ = session_.replica.env.now_ns();
+    progress_ns_ = session_.env.now_ns();
     const bool is_one_revision = assembler_->position().revision == whole;
     fragment_bytes_ = response.fragment && is_one_revision ? fragment_bytes_ + message.size() : 0;
     if (status.ok() && !response.fragment) status = assembler_->end_response();
@@ -294,7 +294,7 @@ void Follower::propose_received() {
   std::set<int64_t> unknown;
   for (const backup::ChangedRevision& revision : batch.revisions) {
     for (const backup::Event& event : revision.events) {
-      if (event.lease != 0 && !session_.replica.state.lessor.exists(event.lease)) unknown.insert(event.lease);
+      if (event.lease != 0 && !session_.replicated.lessor.exists(event.lease)) unknown.insert(event.lease);
     }
   }
   if (unknown.empty()) return propose(std::move(batch));
@@ -328,7 +328,7 @@ void Follower::propose_ready() {
     const uint64_t bytes = size_of(ready_.front().revisions[0]);
     if (proposed_bytes_ != 0 && proposed_bytes_ + bytes > kMaxPendingBytes) return;
     // The engine is behind. Starting over would make the source send it all again.
-    if (session_.replica.replication.proposals->refusal()) {
+    if (session_.is_log_busy()) {
       if (!std::exchange(waits_for_log_, true)) {
         attempt_.after(10 * kMillisecond, [this] {
           waits_for_log_ = false;

@@ -57,23 +57,24 @@ api::RpcError source_is_behind() {
 
 }  // namespace
 
-Forwarder::Forwarder(Replica& replica, ServiceContext& context, RevisionWaiters& revisions, SourceView& view)
-    : replica_(replica),
+Forwarder::Forwarder(const Parts& parts, ServiceContext& context, RevisionWaiters& revisions,
+                     SourceView& view)
+    : parts_(parts),
       context_(context),
       revisions_(revisions),
       view_(view),
-      scope_(replica.env.runtime.executor),
-      current_at_ns_(replica.env.now_ns()) {}
+      scope_(parts.env.runtime.executor),
+      current_at_ns_(parts.env.now_ns()) {}
 
 // Before the call's own limit, so that the client learns the cause.
 uint64_t Forwarder::deadline_ns() const {
-  return replica_.env.now_ns() + replica_.env.request_timeout_ns() - kSecond;
+  return parts_.env.now_ns() + parts_.env.request_timeout_ns() - kSecond;
 }
 
 void Forwarder::on_state() {
-  if (!source_ && state().follows() && state().source_cluster != 0 && replica_.env.can_reach_source()) {
-    source_ = std::make_unique<SourceClient>(replica_.env.runtime.executor, replica_.env.host.source,
-                                             replica_.env.options.standby, state().source_cluster);
+  if (!source_ && state().follows() && state().source_cluster != 0 && parts_.env.can_reach_source()) {
+    source_ = std::make_unique<SourceClient>(parts_.env.runtime.executor, parts_.env.host.source,
+                                             parts_.env.options.standby, state().source_cluster);
   }
   for (const Shared& forward : std::exchange(held_, {})) send(forward);
   if (state().follows()) return ask_revision();
@@ -87,7 +88,7 @@ void Forwarder::on_state() {
 
 void Forwarder::tick() {
   for (const Shared& forward : std::exchange(held_, {})) send(forward);
-  const uint64_t now = replica_.env.now_ns();
+  const uint64_t now = parts_.env.now_ns();
   for (std::vector<Read>* reads : {&asked_reads_, &queued_reads_}) {
     const auto end = std::find_if(reads->begin(), reads->end(),
                                   [now](const Read& read) { return read.deadline_ns > now; });
@@ -108,7 +109,7 @@ void Forwarder::tick() {
 }
 
 std::string Forwarder::outage() const {
-  if (!state().follows() || !replica_.env.can_reach_source()) return {};
+  if (!state().follows() || !parts_.env.can_reach_source()) return {};
   if (const auto fence = view_.foreign_fence()) return superseded(*fence).text;
   const api::RpcError error = source_ ? read_error_ : not_connected();
   if (!error.ok()) return lag_ns() > 3 * kSecond ? error.text : "";
@@ -138,7 +139,7 @@ void Forwarder::read_barrier(ReadWaiter done) {
                              barrier->pass(error.ok() ? Failure() : error);
                            }});
   ask_revision();
-  replica_.replication.reads->wait([barrier](const Failure& failure) { barrier->pass(failure); });
+  parts_.reads->wait([barrier](const Failure& failure) { barrier->pass(failure); });
 }
 
 // One request at a time, for all reads that came before it.
@@ -146,34 +147,34 @@ void Forwarder::ask_revision() {
   if (is_asking_ || queued_reads_.empty() || !source_ || !state().follows()) return;
   is_asking_ = true;
   asked_reads_ = std::exchange(queued_reads_, {});
-  view_.read(*source_, [this, applied = replica_.state.store().revision()](const api::RpcError& error,
-                                                                           int64_t revision) {
-    read_error_ = error.ok() && revision < applied ? source_is_behind() : error;
-    // A fenced source still answers, but the standby that fenced it may have later writes.
-    const auto fence = view_.foreign_fence();
-    if (fence) read_error_ = superseded(*fence);
-    if (!read_error_.ok()) {
-      read_error_.grpc_code = api::GrpcCode::kUnavailable;
-      queued_reads_.insert(queued_reads_.begin(), std::make_move_iterator(asked_reads_.begin()),
-                           std::make_move_iterator(asked_reads_.end()));
-      asked_reads_.clear();
-      return scope_.after(fence ? kSecond / 2 : kRetryNs, [this] {
-        is_asking_ = false;
-        ask_revision();
-      });
-    }
-    source_revision_ = revision;
-    for (Read& read : std::exchange(asked_reads_, {}))
-      revisions_.wait(!read.needs_revision ? 0 : revision, read.deadline_ns, std::move(read.done));
-    is_asking_ = false;
-    ask_revision();
-  });
+  view_.read(*source_,
+             [this, applied = parts_.state.store().revision()](const api::RpcError& error, int64_t revision) {
+               read_error_ = error.ok() && revision < applied ? source_is_behind() : error;
+               // A fenced source still answers, but the standby that fenced it may have later writes.
+               const auto fence = view_.foreign_fence();
+               if (fence) read_error_ = superseded(*fence);
+               if (!read_error_.ok()) {
+                 read_error_.grpc_code = api::GrpcCode::kUnavailable;
+                 queued_reads_.insert(queued_reads_.begin(), std::make_move_iterator(asked_reads_.begin()),
+                                      std::make_move_iterator(asked_reads_.end()));
+                 asked_reads_.clear();
+                 return scope_.after(fence ? kSecond / 2 : kRetryNs, [this] {
+                   is_asking_ = false;
+                   ask_revision();
+                 });
+               }
+               source_revision_ = revision;
+               for (Read& read : std::exchange(asked_reads_, {}))
+                 revisions_.wait(!read.needs_revision ? 0 : revision, read.deadline_ns, std::move(read.done));
+               is_asking_ = false;
+               ask_revision();
+             });
 }
 
 // ---- Forwarded calls
 
 bool Forwarder::involves_leases(const UnaryCall& call) const {
-  wire::Arena arena(max_decoded_bytes(replica_.env.options, call.caller()));
+  wire::Arena arena(max_decoded_bytes(parts_.env.options, call.caller()));
   auth::Access access;
   return auth::expand(call.method().id, text_of(call.message()), arena, &access) !=
              wire::DecodeError::kNone ||
@@ -187,8 +188,8 @@ void Forwarder::forward(Ref<UnaryCall> call, Task run_locally) {
     failure ? forward->call->finish(*failure) : send(forward);
   };
   // A fenced source still answers these, so the member must learn first whether it has been promoted.
-  if (is_lease_query(*call)) return replica_.replication.reads->wait(scope_.guard(then_send));
-  if (!replica_.state.auth.enabled() || !involves_leases(*call)) return send(forward);
+  if (is_lease_query(*call)) return parts_.reads->wait(scope_.guard(then_send));
+  if (!parts_.state.auth.enabled() || !involves_leases(*call)) return send(forward);
   // The permission for a lease depends on its keys, and the source will not check this caller.
   read_barrier(scope_.guard([this, call, then_send](const Failure& failure) {
     if (failure) return call->finish(*failure);
@@ -202,12 +203,12 @@ void Forwarder::send(const Shared& forward) {
   if (!state().is_standby()) return forward->run_locally();
   if (const Failure error = context_.admin().standby_error()) return call.finish(*error);
   if (const auto fence = view_.foreign_fence()) return call.finish(superseded(*fence));
-  if (replica_.env.now_ns() >= forward->deadline_ns)
+  if (parts_.env.now_ns() >= forward->deadline_ns)
     return call.finish(source_ ? api::rpc_error(api::Error::kTimeout) : not_connected());
   if (!source_ || (state().role == StandbyRole::kFencing && !is_lease_query(call)))
     return held_.push_back(forward);
   ++forwarded_calls_;
-  forward->revision = replica_.state.store().revision();
+  forward->revision = parts_.state.store().revision();
   source_->call_raw(
       {.method = call.method().id,
        .request = call.message(),
@@ -224,7 +225,7 @@ void Forwarder::send(const Shared& forward) {
 
 // The write has had no effect. This member may not know yet that the fence is its own cluster's.
 void Forwarder::on_refused(const Shared& forward) {
-  replica_.replication.reads->wait(scope_.guard([this, forward](const Failure& failure) {
+  parts_.reads->wait(scope_.guard([this, forward](const Failure& failure) {
     if (failure) return forward->call->finish(*failure);
     if (state().role != StandbyRole::kFollowing) return send(forward);
     if (state().attempts == 0 || ++forward->refusals > kMaxRefusals)
@@ -243,7 +244,7 @@ void Forwarder::on_response(const Shared& forward, const plugin::Buffer& respons
                   scope_.guard([this, forward, revision, response](const api::RpcError& error) {
                     const Ref<UnaryCall>& call = forward->call;
                     if (!error.ok()) return call->finish(error);
-                    if (!is_lease_query(*call) || !replica_.state.auth.enabled())
+                    if (!is_lease_query(*call) || !parts_.state.auth.enabled())
                       return copy_and_reply(forward, revision, response);
                     // The response may name keys that the member did not have when it admitted the call.
                     context_.authorizer().authorize_again(
@@ -267,7 +268,7 @@ void Forwarder::copy_and_reply(const Shared& forward, int64_t revision, const pl
   if ((batch.granted.empty() && batch.compacted == 0) || !state().follows())
     return reply(call, revision, response);
   // The call has succeeded on the source, whatever becomes of the proposal.
-  const auto error = replica_.replication.proposals->propose(
+  const auto error = parts_.proposals->propose(
       encode_entry(EntryKind::kStandbyChanges, backup::encode(batch)),
       scope_.guard([=, this](Outcome&) { reply(*forward->call, revision, response); }));
   if (error) reply(call, revision, response);
@@ -312,7 +313,7 @@ void Forwarder::renew(int64_t lease, Renewed done) {
       renewal->pass(error);
     });
   };
-  replica_.replication.reads->wait(scope_.guard(at_source));
+  parts_.reads->wait(scope_.guard(at_source));
 }
 
 // Each has a stream of its own, because a fenced etcd never answers for a lease that has expired.
@@ -326,7 +327,7 @@ void Forwarder::renew(int64_t lease, uint64_t deadline, Renewed done) {
       [this, lease, deadline, done = std::move(done)](const api::RpcError& error,
                                                       const api::LeaseKeepAliveResponse& response) mutable {
         if (error.ok() && (response.TTL > 0 || state().is_standby())) return done({}, response.TTL);
-        if (state().follows() && replica_.env.now_ns() >= deadline)
+        if (state().follows() && parts_.env.now_ns() >= deadline)
           return done({api::GrpcCode::kUnavailable, error.text}, std::nullopt);
         scope_.after(state().follows() ? kRetryNs : 0,
                      [this, lease, deadline, done = std::move(done)]() mutable {

@@ -8,16 +8,25 @@
 #include <memory>
 #include <vector>
 
+#include "server/member/member_env.h"
+#include "server/member/replication.h"
 #include "server/rpc/service_context.h"
 #include "server/standby/revision_waiters.h"
 #include "server/standby/source_view.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server::standby {
 
 class Forwarder final : public Upstream {
  public:
+  struct Parts {
+    const MemberEnv& env;
+    const ReplicatedState& state;
+    Late<ReadBarriers>& reads;
+    Late<Proposals>& proposals;
+  };
   // All outlive it.
-  Forwarder(Replica& replica, ServiceContext& context, RevisionWaiters& revisions, SourceView& view);
+  Forwarder(const Parts& parts, ServiceContext& context, RevisionWaiters& revisions, SourceView& view);
 
   void forward(plugin::Ref<UnaryCall> call, Task run_locally) override;
   void read_barrier(ReadWaiter done) override;
@@ -31,7 +40,7 @@ class Forwarder final : public Upstream {
 
   int64_t source_revision() const { return source_revision_; }  // 0: not known
   // The time since this member last had all of the source's revisions, or since it was made.
-  uint64_t lag_ns() const { return replica_.env.now_ns() - current_at_ns_; }
+  uint64_t lag_ns() const { return parts_.env.now_ns() - current_at_ns_; }
   uint64_t forwarded_calls() const { return forwarded_calls_; }
   const SourceClient* source() const { return source_.get(); }  // may be null
 
@@ -49,7 +58,7 @@ class Forwarder final : public Upstream {
     Done done;
     bool needs_revision = true;  // otherwise only that no other standby has taken over
   };
-  const StandbyState& state() const { return replica_.state.standby; }
+  const StandbyState& state() const { return parts_.state.standby; }
   uint64_t deadline_ns() const;
   bool involves_leases(const UnaryCall& call) const;
   void send(const Shared& forward);
@@ -60,7 +69,7 @@ class Forwarder final : public Upstream {
   void ask_revision();
   void renew(int64_t lease, uint64_t deadline_ns, Renewed done);
 
-  Replica& replica_;
+  const Parts parts_;
   ServiceContext& context_;
   RevisionWaiters& revisions_;
   SourceView& view_;

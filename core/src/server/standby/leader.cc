@@ -14,9 +14,8 @@ constexpr uint64_t kLostAfterNs = 5 * kSecond;
 
 }  // namespace
 
-Leader::Leader(Replica& replica, RevisionWaiters& revisions, const StorageQuota& quota,
-               const SourceView& view)
-    : session_(replica, revisions), quota_(quota), view_(view), scope_(replica.env.runtime.executor) {}
+Leader::Leader(const Session::Parts& parts, const StorageQuota& quota, const SourceView& view)
+    : session_(parts), quota_(quota), view_(view), scope_(parts.env.runtime.executor) {}
 
 void Leader::on_state() {
   const StandbyState& state = session_.state();
@@ -35,7 +34,7 @@ void Leader::on_state() {
       finish(request, state.is_standby() ? standby_is_broken(state).text : "");
     } else if (role_ == StandbyRole::kFollowing && request->fence == state.fence() && request->fence != 0) {
       request->blockers = {"the promotion was aborted: " + state.cause};
-      report_abort(request, session_.replica.env.now_ns() + SourceClient::kTimeoutNs);
+      report_abort(request, session_.env.now_ns() + SourceClient::kTimeoutNs);
     }
   }
 }
@@ -43,7 +42,7 @@ void Leader::on_state() {
 void Leader::report_abort(const Shared& request, uint64_t deadline_ns) {
   if (!request->done) return;
   const std::string leftover = view_.leftover_fence();
-  if (!leftover.empty() && session_.replica.env.now_ns() < deadline_ns)
+  if (!leftover.empty() && session_.env.now_ns() < deadline_ns)
     return scope_.after(kSecond / 10, [this, request, deadline_ns] { report_abort(request, deadline_ns); });
   if (leftover.empty() && !view_.foreign_fence() && role_ == StandbyRole::kFollowing)
     request->blockers[0] += "; the source stays in charge";
@@ -76,7 +75,7 @@ void Leader::check(bool ignore_clients, Checked done) {
 }
 
 void Leader::promote(const api::StandbyPromoteRequest& request, AskConsent ask_consent, Checked done) {
-  if (!request.dry_run) log_info(session_.replica.env.runtime.log, "a promotion was requested");
+  if (!request.dry_run) log_info(session_.env.runtime.log, "a promotion was requested");
   start({request, std::move(ask_consent), std::move(done)});
 }
 
@@ -106,7 +105,7 @@ void Leader::check_self(Request& request) const {
   if (quota_.is_used_up()) {
     request.blockers.push_back("the data exceeds the standby's quota of " + std::to_string(quota_.limit()) +
                                " bytes; raise --quota-backend-bytes");
-  } else if (session_.replica.state.alarms.active(api::AlarmType::kNoSpace)) {
+  } else if (session_.replicated.alarms.active(api::AlarmType::kNoSpace)) {
     request.blockers.emplace_back("the standby has a NOSPACE alarm; run `quoratectl alarm disarm` on it");
   }
 }
@@ -203,8 +202,8 @@ void Leader::force(const Shared& request) {
   };
   // One failure may be only an election of the source's.
   const auto ask = [this, request, promote,
-                    deadline = session_.replica.env.now_ns() + kLostAfterNs](auto again) -> void {
-    const uint64_t now = session_.replica.env.now_ns();
+                    deadline = session_.env.now_ns() + kLostAfterNs](auto again) -> void {
+    const uint64_t now = session_.env.now_ns();
     if (session_.source.refused_ns() >= deadline - kLostAfterNs) {
       return finish(request, "the source is running, and refuses the standby (" + session_.source.refusal() +
                                  "); correct the --standby-* flags, or stop the source first");

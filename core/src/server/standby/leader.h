@@ -22,8 +22,8 @@ class Leader {
   using Checked = UniqueFunction<void(Blockers)>;
   using AskConsent = UniqueFunction<void(UniqueFunction<void(const std::string& blocker)>)>;
 
-  // All outlive it. REQUIRES: replica.env.can_reach_source().
-  Leader(Replica& replica, RevisionWaiters& revisions, const StorageQuota& quota, const SourceView& view);
+  // All outlive it. REQUIRES: parts.env.can_reach_source().
+  Leader(const Session::Parts& parts, const StorageQuota& quota, const SourceView& view);
 
   // To be called at first, and when the standby's state has changed.
   void on_state();

@@ -19,7 +19,7 @@ class Census : public std::enable_shared_from_this<Census> {
       : session_(session), done_(std::move(done)) {}
 
   void start(const api::MemberListResponse& list) {
-    const std::vector<std::string>& given = session_.replica.env.options.standby.urls;
+    const std::vector<std::string>& given = session_.env.options.standby.urls;
     std::set<std::string> urls(given.begin(), given.end());
     for (const api::Member& member : list.members) {
       if (member.clientURLs.empty()) continue;  // it has never started
@@ -42,7 +42,7 @@ class Census : public std::enable_shared_from_this<Census> {
     pending_ = urls.size();
     if (urls.empty()) return report();
     for (const std::string& url : urls) {
-      session_.replica.env.host.source->fetch_metrics(
+      session_.env.host.source->fetch_metrics(
           url, session_.scope().guard(
                    [self = shared_from_this(), url](const plugin::Status& status, const std::string& page) {
                      self->errors_[url] = status.ok() ? "the page is not this member's" : status.text();

@@ -36,11 +36,11 @@ Poller::Poller(Session& session, Follower& follower)
 
 void Poller::tick() {
   if (auth_copy_ && auth_copy_watch_ != follower_.watch_number()) fail_auth_copy(follower_.failure());
-  if (is_polling_ || !follower_.is_verified() || session_.replica.env.now_ns() < next_poll_ns_) return;
+  if (is_polling_ || !follower_.is_verified() || session_.env.now_ns() < next_poll_ns_) return;
   is_polling_ = true;
   sync(false, [this](const api::RpcError& error) {
     is_polling_ = false;
-    next_poll_ns_ = session_.replica.env.now_ns() + kIntervalNs;
+    next_poll_ns_ = session_.env.now_ns() + kIntervalNs;
     if (!error.ok()) session_.warn("cannot copy the source's leases and compaction; retrying", error.text);
   });
 }
@@ -62,10 +62,10 @@ void Poller::sync(bool all_ttls, Done done) {
 }
 
 void Poller::read(bool all_ttls, uint64_t timeout_ns, SourceClient::Done<Reading> done) {
-  const Replica& replica = session_.replica;
-  const auto poll = std::make_shared<Poll>(Poll{all_ttls, timeout_ns, std::move(done),
-                                                follower_.watch_number(), session_.revision(),
-                                                replica.state.auth.revision(), replica.state.lessor.ids()});
+  const ReplicatedState& replicated = session_.replicated;
+  const auto poll =
+      std::make_shared<Poll>(Poll{all_ttls, timeout_ns, std::move(done), follower_.watch_number(),
+                                  session_.revision(), replicated.auth.revision(), replicated.lessor.ids()});
   read_header(session_.source,
               scope_.guard([this, poll](const api::RpcError& error, const api::ResponseHeader& header) {
                 if (!error.ok()) return finish(poll, error);
@@ -84,7 +84,7 @@ void Poller::read_leases(const Shared& poll) {
                                     const std::vector<backup::LeaseGrant>& leases) {
     if (!error.ok()) return finish(poll, error);
     for (const backup::LeaseGrant& lease : leases) {
-      if (session_.replica.state.lessor.granted_ttl(lease.id) != lease.ttl_seconds)
+      if (session_.replicated.lessor.granted_ttl(lease.id) != lease.ttl_seconds)
         poll->reading.changes.granted.push_back(lease);
     }
     read_auth(poll);
@@ -102,7 +102,7 @@ void Poller::read_leases(const Shared& poll) {
         std::vector<int64_t> unknown;
         for (const api::LeaseStatus& lease : response.leases) {
           all.push_back(lease.ID);
-          if (poll->all_ttls || !session_.replica.state.lessor.exists(lease.ID)) unknown.push_back(lease.ID);
+          if (poll->all_ttls || !session_.replicated.lessor.exists(lease.ID)) unknown.push_back(lease.ID);
         }
         std::sort(all.begin(), all.end());
         std::set_difference(poll->leases.begin(), poll->leases.end(), all.begin(), all.end(),
@@ -122,7 +122,7 @@ void Poller::read_auth(const Shared& poll) {
         if (older_auth_polls_ > 1) session_.declare_broken(kOlderAuth);
         if (older_auth_polls_ > 0) return suspect(poll, kOlderAuth);
         // Enabling keeps the revision.
-        const auth::AuthStore& auth = session_.replica.state.auth;
+        const auth::AuthStore& auth = session_.replicated.auth;
         poll->reading.auth_differs = revision != auth.revision() || status.enabled != auth.enabled();
         session_.when_applied(poll->reading.changes.end.revision, poll->timeout_ns,
                               scope_.guard([this, poll](const api::RpcError& failure) {
@@ -155,8 +155,8 @@ void Poller::suspect(const Shared& poll, const std::string& cause) {
 void Poller::fail_auth_copy(const std::string& cause) {
   auth_copy_.reset();
   auth_failure_ = cause;
-  next_copy_ns_ = session_.replica.env.now_ns() + backoff_ns(kSecond, ++failed_copies_, 600 * kSecond) +
-                  (session_.replica.env.now_ns() - copy_began_ns_);
+  next_copy_ns_ = session_.env.now_ns() + backoff_ns(kSecond, ++failed_copies_, 600 * kSecond) +
+                  (session_.env.now_ns() - copy_began_ns_);
   session_.warn("cannot copy the source's users and roles; retrying", cause);
 }
 
@@ -168,11 +168,10 @@ void Poller::finish(const Shared& poll, const api::RpcError& error) {
 }
 
 void Poller::copy_auth() {
-  if (auth_copy_ || session_.replica.env.now_ns() < next_copy_ns_) return;
-  log_info(session_.replica.env.runtime.log,
-           "the source's users or roles have changed; reading its snapshot");
+  if (auth_copy_ || session_.env.now_ns() < next_copy_ns_) return;
+  log_info(session_.env.runtime.log, "the source's users or roles have changed; reading its snapshot");
   auth_copy_watch_ = follower_.watch_number();
-  copy_began_ns_ = session_.replica.env.now_ns();
+  copy_began_ns_ = session_.env.now_ns();
   const auto on_copied = [this](const api::RpcError& error) {
     error.ok() ? auth_copy_.reset() : fail_auth_copy(error.text);
     if (error.ok()) auth_failure_.clear();

@@ -3,10 +3,10 @@
 namespace quorate::server::standby {
 
 std::optional<api::RpcError> RevisionWaiters::outcome(int64_t revision) const {
-  const StandbyState& state = replica_.state.standby;
+  const StandbyState& state = state_.standby;
   if (state.role == StandbyRole::kBroken) return standby_is_broken(state);
   if (state.follows()) {
-    const bool is_applied = replica_.state.store().revision() >= revision;
+    const bool is_applied = state_.store().revision() >= revision;
     return is_applied ? std::optional(api::RpcError()) : std::nullopt;
   }
   // Later revisions are this cluster's own, whatever the source has under those numbers.
@@ -32,7 +32,7 @@ void RevisionWaiters::expire() {
   std::vector<Done> expired;
   for (auto at = waiters_.begin(); at != waiters_.end();) {
     const auto current = at++;
-    if (current->second.deadline_ns <= replica_.env.now_ns())
+    if (current->second.deadline_ns <= env_.now_ns())
       expired.push_back(std::move(waiters_.extract(current).mapped().done));
   }
   for (Done& done : expired) done(api::rpc_error(api::Error::kTimeout));

@@ -5,7 +5,8 @@
 
 #include <map>
 
-#include "server/member/replica.h"
+#include "server/member/member_env.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server::standby {
 
@@ -14,7 +15,7 @@ using Done = UniqueFunction<void(const api::RpcError&)>;
 class RevisionWaiters {
  public:
   // Borrowed.
-  explicit RevisionWaiters(const Replica& replica) : replica_(replica) {}
+  RevisionWaiters(const MemberEnv& env, const ReplicatedState& state) : env_(env), state_(state) {}
 
   // `done` may run before this returns. Errors: the deadline has passed, the standby is broken, or it was
   // promoted without that revision.
@@ -32,7 +33,8 @@ class RevisionWaiters {
   // Nothing while it is undecided.
   std::optional<api::RpcError> outcome(int64_t revision) const;
 
-  const Replica& replica_;
+  const MemberEnv& env_;
+  const ReplicatedState& state_;
   std::multimap<int64_t, Waiter> waiters_;
 };
 

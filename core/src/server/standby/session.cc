@@ -4,16 +4,17 @@
 
 namespace quorate::server::standby {
 
-Session::Session(Replica& leader, RevisionWaiters& revisions)
-    : replica(leader),
-      source(executor(), leader.env.host.source, leader.env.options.standby,
-             leader.state.standby.source_cluster),
-      revisions_(revisions),
+Session::Session(const Parts& parts)
+    : env(parts.env),
+      replicated(parts.replicated),
+      source(executor(), env.host.source, env.options.standby, state().source_cluster),
+      proposals_(parts.proposals),
+      revisions_(parts.revisions),
       scope_(executor()) {}
 
 void Session::propose(EntryKind kind, const std::string& request, Done done) {
   const auto shared = std::make_shared<Done>(scope_.guard(std::move(done)));
-  const auto error = replica.replication.proposals->propose(
+  const auto error = proposals_.propose(
       encode_entry(kind, request),
       [shared](Outcome& outcome) { (*shared)(outcome.error.value_or(api::RpcError())); },
       /*as_leader=*/true);
@@ -29,7 +30,7 @@ void Session::propose(const backup::ChangeBatch& changes, Done done) {
 }
 
 void Session::when_applied(int64_t revision, uint64_t timeout_ns, Done done) {
-  revisions_.wait(revision, replica.env.now_ns() + timeout_ns, scope_.guard(std::move(done)));
+  revisions_.wait(revision, env.now_ns() + timeout_ns, scope_.guard(std::move(done)));
 }
 
 void Session::declare_broken(const std::string& cause) {
@@ -45,10 +46,10 @@ void Session::propose_break(const std::string& cause) {
 }
 
 void Session::warn(std::string_view message, const std::string& reason) {
-  const uint64_t now = replica.env.now_ns();
+  const uint64_t now = env.now_ns();
   std::erase_if(warned_ns_, [now](const auto& warned) { return now - warned.second > 60 * kSecond; });
   if (warned_ns_.emplace(std::string(message) + reason, now).second)
-    log_warn(replica.env.runtime.log, message, {{"reason", reason}});
+    log_warn(env.runtime.log, message, {{"reason", reason}});
 }
 
 }  // namespace quorate::server::standby

@@ -5,6 +5,8 @@
 #pragma once
 
 #include "backup/change_stream.h"
+#include "server/member/member_env.h"
+#include "server/member/replication.h"
 #include "server/standby/revision_waiters.h"
 #include "server/standby/source_client.h"
 
@@ -12,18 +14,27 @@ namespace quorate::server::standby {
 
 class Session {
  public:
-  // Both outlive it. REQUIRES: replica.env.can_reach_source().
-  Session(Replica& replica, RevisionWaiters& revisions);
+  struct Parts {
+    const MemberEnv& env;
+    ReplicatedState& replicated;
+    Proposals& proposals;
+    RevisionWaiters& revisions;
+  };
+  // The parts outlive it. REQUIRES: env.can_reach_source().
+  explicit Session(const Parts& parts);
 
-  Replica& replica;
+  const MemberEnv& env;
+  ReplicatedState& replicated;
   SourceClient source;
 
-  Executor* executor() const { return replica.env.runtime.executor; }
-  const StandbyState& state() const { return replica.state.standby; }
+  Executor* executor() const { return env.runtime.executor; }
+  const StandbyState& state() const { return replicated.standby; }
   const Scope& scope() const { return scope_; }
-  int64_t revision() const { return replica.state.store().revision(); }
-  int64_t compacted() const { return std::max<int64_t>(replica.state.store().compacted(), 0); }
+  int64_t revision() const { return replicated.store().revision(); }
+  int64_t compacted() const { return std::max<int64_t>(replicated.store().compacted(), 0); }
 
+  // Whether the log would refuse an entry now.
+  bool is_log_busy() const { return proposals_.refusal().has_value(); }
   // `done` runs once the entry is applied or has failed, and never before these return.
   void propose(const StandbyCommand& command, Done done);
   void propose(const backup::ChangeBatch& changes, Done done);
@@ -40,6 +51,7 @@ class Session {
   void propose(EntryKind kind, const std::string& request, Done done);
   void propose_break(const std::string& cause);
 
+  Proposals& proposals_;
   RevisionWaiters& revisions_;
   Scope scope_;
   bool is_broken_ = false;

@@ -15,19 +15,17 @@ std::string describe_foreign_fence(uint64_t fence) {
          ", so another standby was promoted or the source's data is damaged";
 }
 
-SourceView::SourceView(Replica& replica)
-    : replica_(replica),
-      path_(replica.env.data_dir.path("source-fence")),
-      scope_(replica.env.runtime.executor) {
-  if (!read_file(*replica.env.runtime.files, path_, 64, &saved_).ok()) saved_.clear();
+SourceView::SourceView(const MemberEnv& env, const ReplicatedState& state)
+    : env_(env), state_(state), path_(env.data_dir.path("source-fence")), scope_(env.runtime.executor) {
+  if (!read_file(*env.runtime.files, path_, 64, &saved_).ok()) saved_.clear();
   was_unfenced_ = saved_ == kUnfencedNote;
   if (saved_.starts_with(kForeignNote))
     foreign_fence_ = std::strtoull(&saved_[kForeignNote.size()], nullptr, 16);
 }
 
 void SourceView::read(SourceClient& source, SourceClient::Done<int64_t> done) {
-  read_state(source, [this, before = state(), applied = replica_.state.store().revision(),
-                      done = std::move(done)](const api::RpcError& error, const SourceState& found) mutable {
+  read_state(source, [this, before = state(), applied = state_.store().revision(), done = std::move(done)](
+                         const api::RpcError& error, const SourceState& found) mutable {
     answers_ = error.ok();
     has_later_writes_ = before.role == StandbyRole::kPrimary && !before.forced && error.ok() &&
                         found.revision > before.promoted_revision;
@@ -38,7 +36,7 @@ void SourceView::read(SourceClient& source, SourceClient::Done<int64_t> done) {
 }
 
 void SourceView::note(const StandbyState& before, const std::vector<Alarms::Alarm>& alarms) {
-  seen_unix_s_ = replica_.env.runtime.executor->clock().unix_ns() / kSecond;
+  seen_unix_s_ = env_.runtime.executor->clock().unix_ns() / kSecond;
   no_space_.clear();
   foreign_fence_.reset();
   bool has_own_fence = false;
@@ -62,9 +60,9 @@ void SourceView::save() {
                                           : std::string(was_unfenced_ ? kUnfencedNote : "");
   if (text == saved_ || std::exchange(is_saving_, true)) return;
   const auto status = std::make_shared<plugin::Status>();
-  replica_.env.runtime.executor->offload(
+  env_.runtime.executor->offload(
       Lane::kBulk,
-      [files = replica_.env.runtime.files, path = path_, text, status] {
+      [files = env_.runtime.files, path = path_, text, status] {
         *status = replace_file(*files, path, [&](const std::string&, File& file) {
           return file.append({text.data(), text.size()});
         });
@@ -73,8 +71,7 @@ void SourceView::save() {
         if (status->ok())
           saved_ = text;
         else
-          log_warn(replica_.env.runtime.log, "cannot note the source's fence; retrying",
-                   {{"error", status->text()}});
+          log_warn(env_.runtime.log, "cannot note the source's fence; retrying", {{"error", status->text()}});
         scope_.after(status->ok() ? 0 : 10 * kSecond, [this] {
           is_saving_ = false;
           save();
@@ -83,15 +80,15 @@ void SourceView::save() {
 }
 
 void SourceView::tick() {
-  if (state().follows() || state().attempts == 0 || state().source_cluster == 0 ||
-      !replica_.env.can_reach_source() || replica_.env.now_ns() < next_read_ns_)
+  if (state().follows() || state().attempts == 0 || state().source_cluster == 0 || !env_.can_reach_source() ||
+      env_.now_ns() < next_read_ns_)
     return;
   if (!source_)
-    source_ = std::make_unique<SourceClient>(replica_.env.runtime.executor, replica_.env.host.source,
-                                             replica_.env.options.standby, state().source_cluster);
+    source_ = std::make_unique<SourceClient>(env_.runtime.executor, env_.host.source, env_.options.standby,
+                                             state().source_cluster);
   source_->skips_standbys = true;  // the old site may have been seeded from this cluster
   next_read_ns_ = UINT64_MAX;
-  read(*source_, [this](const api::RpcError&, int64_t) { next_read_ns_ = replica_.env.now_ns() + kSecond; });
+  read(*source_, [this](const api::RpcError&, int64_t) { next_read_ns_ = env_.now_ns() + kSecond; });
 }
 
 std::vector<Alarms::Alarm> SourceView::alarms() const {
@@ -120,10 +117,10 @@ std::vector<std::string> SourceView::problems() const {
         "the source has a NOSPACE alarm, so only reads and deletes work. On the source, compact and "
         "defragment or raise --quota-backend-bytes, and then disarm the alarm there");
   // A primary that was fenced in its turn is no second one.
-  if (state().role != StandbyRole::kPrimary || !replica_.state.alarms.get(api::AlarmType::kCorrupt).empty())
+  if (state().role != StandbyRole::kPrimary || !state_.alarms.get(api::AlarmType::kCorrupt).empty())
     return all;
   if (!answers_ && source_ && !source_->foreign_urls().empty() &&
-      replica_.env.now_ns() < source_->refused_ns() + 10 * kSecond)
+      env_.now_ns() < source_->refused_ns() + 10 * kSecond)
     all.push_back("another cluster serves at the old source's URL " + source_->foreign_urls().begin()->first +
                   ", and is not fenced. Stop it, or if that is intended, remove the --standby-* flags");
   if (!answers_) return all;

@@ -6,8 +6,9 @@
 
 #include <optional>
 
-#include "server/member/replica.h"
+#include "server/member/member_env.h"
 #include "server/standby/queries.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server::standby {
 
@@ -16,8 +17,8 @@ std::string describe_foreign_fence(uint64_t fence);
 
 class SourceView {
  public:
-  // The replica outlives it. Reads the file.
-  explicit SourceView(Replica& replica);
+  // Both outlive it. Reads the file.
+  SourceView(const MemberEnv& env, const ReplicatedState& state);
 
   // Reads the source's state, notes its alarms, and passes its revision on. One at a time. `source` does not
   // outlive this.
@@ -37,12 +38,13 @@ class SourceView {
   std::vector<std::string> problems() const;
 
  private:
-  const StandbyState& state() const { return replica_.state.standby; }
+  const StandbyState& state() const { return state_.standby; }
   // `before`: the state when the read began.
   void note(const StandbyState& before, const std::vector<Alarms::Alarm>& alarms);
   void save();
 
-  Replica& replica_;
+  const MemberEnv& env_;
+  const ReplicatedState& state_;
   const std::string path_;
   Scope scope_;
   std::string saved_;

@@ -7,9 +7,11 @@
 
 namespace quorate::server {
 
-struct Standby::Parts {
-  Parts(Replica& replica, ServiceContext& context)
-      : revisions(replica), view(replica), forwarder(replica, context, revisions, view) {}
+struct Standby::Running {
+  Running(const Parts& parts, ServiceContext& context)
+      : revisions(parts.env, parts.state),
+        view(parts.env, parts.state),
+        forwarder({parts.env, parts.state, parts.reads, parts.proposals}, context, revisions, view) {}
 
   StandbyState seen;  // when the parts were last told
   standby::RevisionWaiters revisions;
@@ -20,14 +22,13 @@ struct Standby::Parts {
   std::unique_ptr<standby::Leader> leader;
 };
 
-Standby::Standby(Replica& replica, ServiceContext& context, Task on_promoted)
-    : replica_(replica), context_(context), on_promoted_(std::move(on_promoted)) {}
+Standby::Standby(const Parts& parts, ServiceContext& context, Task on_promoted)
+    : parts_(parts), context_(context), on_promoted_(std::move(on_promoted)) {}
 
 Standby::~Standby() = default;
 
 plugin::Status Standby::check_options() const {
-  if (replica_.env.options.standby.urls.empty() || replica_.state.standby.role != StandbyRole::kNone)
-    return {};
+  if (parts_.env.options.standby.urls.empty() || parts_.state.standby.role != StandbyRole::kNone) return {};
   return {plugin::Code::kInvalid,
           "--standby-of: this member's data is not a standby's; remove the flag to serve this data on its "
           "own. To make a standby instead, check that the source has the data that you need, move each "
@@ -35,36 +36,36 @@ plugin::Status Standby::check_options() const {
 }
 
 void Standby::update() {
-  if (replica_.state.standby.role == StandbyRole::kNone || is_closed_) return;
-  if (!parts_) {
-    parts_ = std::make_unique<Parts>(replica_, context_);
-    context_.router().set_upstream(&parts_->forwarder);
-    if (replica_.state.standby.follows() && !replica_.env.can_reach_source())
-      log_error(replica_.env.runtime.log, "this member belongs to a standby; start it with --standby-of");
+  if (parts_.state.standby.role == StandbyRole::kNone || is_closed_) return;
+  if (!running_) {
+    running_ = std::make_unique<Running>(parts_, context_);
+    context_.router().set_upstream(&running_->forwarder);
+    if (parts_.state.standby.follows() && !parts_.env.can_reach_source())
+      log_error(parts_.env.runtime.log, "this member belongs to a standby; start it with --standby-of");
   }
   on_change();
   update_leader();
 }
 
 void Standby::on_change() {
-  if (parts_->seen != replica_.state.standby) {
-    announce(std::exchange(parts_->seen, replica_.state.standby));
-    parts_->forwarder.on_state();
-    if (parts_->leader) parts_->leader->on_state();
+  if (running_->seen != parts_.state.standby) {
+    announce(std::exchange(running_->seen, parts_.state.standby));
+    running_->forwarder.on_state();
+    if (running_->leader) running_->leader->on_state();
     update_leader();
   }
-  parts_->revisions.release();
+  running_->revisions.release();
 }
 
 void Standby::announce(const StandbyState& before) {
-  const StandbyState& state = replica_.state.standby;
-  Log* const log = replica_.env.runtime.log;
+  const StandbyState& state = parts_.state.standby;
+  Log* const log = parts_.env.runtime.log;
   if (state.source_fenced && !before.source_fenced && before.role == StandbyRole::kPrimary)
     log_warn(log, "the old source has returned and is now fenced; it may have taken writes meanwhile");
   if (state.role == before.role) return;
   log_at(log, state.role == StandbyRole::kBroken ? LogLevel::kError : LogLevel::kInfo, "standby role",
          {{"role", name_of(state.role)},
-          {"revision", replica_.state.store().revision()},
+          {"revision", parts_.state.store().revision()},
           LogField::if_present("cause", state.cause)});
   if (state.role == StandbyRole::kBroken) {
     context_.calls().for_each_stream([](StreamCall& call) { call.on_health(); });
@@ -72,79 +73,80 @@ void Standby::announce(const StandbyState& before) {
                                standby_is_broken(state));
   }
   if (state.role != StandbyRole::kPrimary || !before.follows()) return;
-  if (state.forced && replica_.state.store().compacted() > state.promoted_revision) {
+  if (state.forced && parts_.state.store().compacted() > state.promoted_revision) {
     // A watch may be waiting for a revision that only the source had. When it resumes, it is told that this
     // is compacted.
     context_.calls().finish_if(
         [](const Call& call) { return api::is_watch(call.method().id); },
         {api::GrpcCode::kUnavailable, "etcdserver: the revision was bumped; watch again"});
-    replica_.hub->replace_store(replica_.state.store());
+    parts_.hub->replace_store(parts_.state.store());
   }
   on_promoted_();
 }
 
 void Standby::update_leader() {
-  const StandbyState& state = replica_.state.standby;
+  const StandbyState& state = parts_.state.standby;
   // A source that was never verified may be any cluster, so it is not fenced after a forced promotion.
   const bool has_work = state.is_standby() || (!state.source_fenced && state.source_cluster != 0);
-  const bool is_wanted = has_work && replica_.replication.apply_queue->is_established_leader() &&
-                         replica_.env.can_reach_source();
-  if (is_wanted == (parts_->leader != nullptr)) return;
+  const bool is_wanted =
+      has_work && parts_.apply_queue->is_established_leader() && parts_.env.can_reach_source();
+  if (is_wanted == (running_->leader != nullptr)) return;
   if (is_wanted) {
-    parts_->leader = std::make_unique<standby::Leader>(replica_, parts_->revisions, context_.storage_quota(),
-                                                       parts_->view);
-    return parts_->leader->on_state();
+    running_->leader = std::make_unique<standby::Leader>(
+        standby::Session::Parts{parts_.env, parts_.state, *parts_.proposals, running_->revisions},
+        context_.storage_quota(), running_->view);
+    return running_->leader->on_state();
   }
-  parts_->leader.reset();
-  if (replica_.replication.apply_queue->is_established_leader()) return;
+  running_->leader.reset();
+  if (parts_.apply_queue->is_established_leader()) return;
   context_.calls().finish_if([](const Call& call) { return api::is_standby(call.method().id); },
                              api::rpc_error(api::Error::kLeaderChanged));
 }
 
 void Standby::tick() {
-  if (!parts_) return;
-  parts_->revisions.expire();
-  parts_->forwarder.tick();
-  if (parts_->leader) parts_->leader->tick(parts_->forwarder.source_revision());
-  parts_->view.tick();
+  if (!running_) return;
+  running_->revisions.expire();
+  running_->forwarder.tick();
+  if (running_->leader) running_->leader->tick(running_->forwarder.source_revision());
+  running_->view.tick();
   // To its clients, a standby without its source is what a member without a leader is.
   if (!outage().empty())
     context_.calls().finish_if(
         [](const Call& call) { return api::is_watch(call.method().id) && call.require_leader(); },
         api::rpc_error(api::Error::kNoLeader));
   if (const std::vector<std::string> now = problems();
-      now != parts_->logged_problems && replica_.env.now_ns() >= parts_->next_log_ns) {
+      now != running_->logged_problems && parts_.env.now_ns() >= running_->next_log_ns) {
     for (const std::string& problem : now)
-      log_warn(replica_.env.runtime.log, "the standby needs attention", {{"reason", problem}});
-    parts_->logged_problems = now;
-    parts_->next_log_ns = replica_.env.now_ns() + 10 * kSecond;
+      log_warn(parts_.env.runtime.log, "the standby needs attention", {{"reason", problem}});
+    running_->logged_problems = now;
+    running_->next_log_ns = parts_.env.now_ns() + 10 * kSecond;
   }
 }
 
-bool Standby::is_busy() const { return parts_ && parts_->leader && parts_->leader->is_busy(); }
+bool Standby::is_busy() const { return running_ && running_->leader && running_->leader->is_busy(); }
 
-std::string Standby::outage() const { return parts_ ? parts_->forwarder.outage() : ""; }
+std::string Standby::outage() const { return running_ ? running_->forwarder.outage() : ""; }
 
 std::vector<Alarms::Alarm> Standby::source_alarms() const {
-  return parts_ ? parts_->view.alarms() : std::vector<Alarms::Alarm>();
+  return running_ ? running_->view.alarms() : std::vector<Alarms::Alarm>();
 }
 
 std::optional<uint64_t> Standby::foreign_fence() const {
-  return parts_ ? parts_->view.foreign_fence() : std::nullopt;
+  return running_ ? running_->view.foreign_fence() : std::nullopt;
 }
 
 std::vector<std::string> Standby::problems() const {
-  if (!parts_) return {};
-  std::vector<std::string> all = parts_->view.problems();
-  if (!replica_.state.standby.follows()) return all;
+  if (!running_) return {};
+  std::vector<std::string> all = running_->view.problems();
+  if (!parts_.state.standby.follows()) return all;
   const std::string cause = outage();
   if (!cause.empty()) all.insert(all.begin(), cause);
   std::map<std::string, uint64_t> foreign;
-  if (parts_->leader) {
-    for (std::string& problem : parts_->leader->problems(!cause.empty())) all.push_back(std::move(problem));
-    foreign = parts_->leader->source().foreign_urls();
+  if (running_->leader) {
+    for (std::string& problem : running_->leader->problems(!cause.empty())) all.push_back(std::move(problem));
+    foreign = running_->leader->source().foreign_urls();
   }
-  if (const standby::SourceClient* source = parts_->forwarder.source())
+  if (const standby::SourceClient* source = running_->forwarder.source())
     foreign.insert(source->foreign_urls().begin(), source->foreign_urls().end());
   for (const auto& [url, cluster] : foreign)
     all.push_back(url + " is skipped, because it belongs to another cluster, " + api::to_hex(cluster) +
@@ -156,67 +158,67 @@ std::vector<std::string> Standby::problems() const {
 void Standby::close() {
   is_closed_ = true;
   context_.router().set_upstream(nullptr);
-  parts_.reset();
+  running_.reset();
   // A proxied call has neither a connection nor a deadline to end it.
   context_.calls().finish_if([](const Call& call) { return api::is_standby(call.method().id); },
                              api::rpc_error(api::Error::kStopped));
 }
 
 void Standby::describe(wire::Arena& arena, api::StandbyResponse* out) const {
-  const StandbyState& state = replica_.state.standby;
+  const StandbyState& state = parts_.state.standby;
   out->role = name_of(state.role);
   out->cause = state.cause;
-  for (const std::string& url : replica_.env.options.standby.urls) out->source_urls.push_back(arena, url);
+  for (const std::string& url : parts_.env.options.standby.urls) out->source_urls.push_back(arena, url);
   out->source_cluster_id = state.source_cluster;
   out->compared_revision = state.compared_revision;
   out->compared_unix_seconds = state.compared_unix_s;
   out->promoted_revision = state.promoted_revision;
   out->forced = state.forced;
-  out->source_fenced = parts_ && parts_->view.is_fenced();
-  out->source_seen_unix_seconds = parts_ ? parts_->view.seen_unix_s() : 0;
+  out->source_fenced = running_ && running_->view.is_fenced();
+  out->source_seen_unix_seconds = running_ ? running_->view.seen_unix_s() : 0;
   for (const std::string& problem : problems()) out->problems.push_back(arena, arena.copy(problem));
-  out->has_v2_keys = replica_.state.v2.nodes() != 0;
-  if (!parts_ || !state.is_standby()) return;
-  out->source_revision = parts_->forwarder.source_revision();
-  out->lag_ms = parts_->forwarder.lag_ns() / kMillisecond;
+  out->has_v2_keys = parts_.state.v2.nodes() != 0;
+  if (!running_ || !state.is_standby()) return;
+  out->source_revision = running_->forwarder.source_revision();
+  out->lag_ms = running_->forwarder.lag_ns() / kMillisecond;
 }
 
 std::vector<std::string> Standby::why_no_leader() const {
-  const StandbyState& state = replica_.state.standby;
+  const StandbyState& state = parts_.state.standby;
   if (state.role == StandbyRole::kPrimary) return {};
   if (state.role == StandbyRole::kNone) return {"this cluster is not a standby"};
   if (state.role == StandbyRole::kBroken) return {standby_is_broken(state).text};
-  if (!replica_.replication.apply_queue->is_established_leader()) return {"the standby has no leader"};
-  return {"the standby's leader, " + replica_.env.options.name + ", was started without --standby-of"};
+  if (!parts_.apply_queue->is_established_leader()) return {"the standby has no leader"};
+  return {"the standby's leader, " + parts_.env.options.name + ", was started without --standby-of"};
 }
 
 void Standby::check(Checked done) {
-  if (!parts_ || !parts_->leader) return done(why_no_leader());
-  parts_->leader->check(false, std::move(done));
+  if (!running_ || !running_->leader) return done(why_no_leader());
+  running_->leader->check(false, std::move(done));
 }
 
 void Standby::promote(const api::StandbyPromoteRequest& request, AskConsent ask_consent, Checked done) {
-  if (!parts_ || !parts_->leader) return done(why_no_leader());
-  parts_->leader->promote(request, std::move(ask_consent), std::move(done));
+  if (!running_ || !running_->leader) return done(why_no_leader());
+  running_->leader->promote(request, std::move(ask_consent), std::move(done));
 }
 
 void Standby::write_metrics(telemetry::MetricsWriter* out) const {
-  if (!parts_) return;
-  const StandbyState& state = replica_.state.standby;
+  if (!running_) return;
+  const StandbyState& state = parts_.state.standby;
   for (const StandbyRole role :
        {StandbyRole::kFollowing, StandbyRole::kFencing, StandbyRole::kPrimary, StandbyRole::kBroken})
     out->gauge("quorate_standby_role", "1 for the role of a cluster that began as a standby.",
                state.role == role, {{"role", name_of(role)}});
   out->gauge("quorate_standby_source_fenced",
-             "1 if the source had a promotion's fence when it was last seen.", parts_->view.is_fenced());
+             "1 if the source had a promotion's fence when it was last seen.", running_->view.is_fenced());
   out->gauge("quorate_standby_problems", "Findings that `quoratectl status` shows about the source.",
              problems().size());
   if (!state.is_standby()) return;
-  const standby::Forwarder& forwarder = parts_->forwarder;
+  const standby::Forwarder& forwarder = running_->forwarder;
   out->gauge("quorate_standby_lag_seconds", "Time since this member last had all of the source's revisions.",
              static_cast<double>(forwarder.lag_ns()) / kSecond);
   out->gauge("quorate_standby_lag_revisions", "Revisions that the source has reported and this member lacks.",
-             std::max<int64_t>(forwarder.source_revision() - replica_.state.store().revision(), 0));
+             std::max<int64_t>(forwarder.source_revision() - parts_.state.store().revision(), 0));
   out->gauge("quorate_standby_last_comparison_timestamp_seconds",
              "When the hashes of the standby and its source were last found equal.", state.compared_unix_s);
   out->counter("quorate_standby_forwarded_calls_total", "Clients' calls that were sent to the source.",

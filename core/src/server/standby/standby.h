@@ -8,17 +8,29 @@
 #include <memory>
 
 #include "api/messages_standby.h"
+#include "server/member/member_env.h"
+#include "server/member/replication.h"
 #include "server/rpc/service_context.h"
+#include "server/state/replicated_state.h"
+#include "watch/hub.h"
 
 namespace quorate::server {
 
 class Standby {
  public:
+  struct Parts {
+    const MemberEnv& env;
+    ReplicatedState& state;
+    Late<ReadBarriers>& reads;
+    Late<Proposals>& proposals;
+    const Late<ApplyQueue>& apply_queue;
+    Late<watch::Hub>& hub;
+  };
   using Checked = UniqueFunction<void(std::vector<std::string> blockers)>;
   using AskConsent = UniqueFunction<void(UniqueFunction<void(const std::string& blocker)>)>;
 
-  // Both outlive it. `on_promoted` runs when this member applies a promotion.
-  Standby(Replica& replica, ServiceContext& context, Task on_promoted);
+  // The parts and the context outlive it. `on_promoted` runs when this member applies a promotion.
+  Standby(const Parts& parts, ServiceContext& context, Task on_promoted);
   ~Standby();
 
   // An error if the member has --standby-of and its data is not a standby's, so that it would take writes.
@@ -29,7 +41,7 @@ class Standby {
   // The state was loaded or replaced, or this member has gained or lost the leadership.
   void update();
   void on_applied() {
-    if (parts_) on_change();
+    if (running_) on_change();
   }
   // To be called periodically.
   void tick();
@@ -56,16 +68,16 @@ class Standby {
   void write_metrics(telemetry::MetricsWriter* out) const;
 
  private:
-  struct Parts;
+  struct Running;
   void on_change();
   void announce(const StandbyState& before);
   void update_leader();
   std::vector<std::string> why_no_leader() const;
 
-  Replica& replica_;
+  const Parts parts_;
   ServiceContext& context_;
   Task on_promoted_;
-  std::unique_ptr<Parts> parts_;  // null: the role is none
+  std::unique_ptr<Running> running_;  // null: the role is none
   bool is_closed_ = false;
 };
 
