@@ -344,7 +344,7 @@ size_t ClusterRig::leader(size_t first, size_t end) {
   uint64_t term = 0;
   for (auto& m : members_) {
     if (!m->joined() || m->number < first || m->number >= end) continue;
-    raft::RaftCore& raft = *static_cast<server::Server&>(*m->node).replica().storage.raft;
+    raft::RaftCore& raft = *static_cast<server::Server&>(*m->node).storage().raft;
     if (!raft.is_leader() || raft.term().value < term) continue;
     term = raft.term().value;
     best = m->number;

@@ -11,9 +11,12 @@
 #include <vector>
 
 #include "server/disk/open_rules.h"
-#include "server/member/replica.h"
+#include "server/member/member_env.h"
+#include "server/member/member_status.h"
+#include "server/member/raft_storage.h"
 #include "server/replication/joiner.h"
 #include "server/silence_check.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server {
 
@@ -31,10 +34,15 @@ struct OpenResult {
 class Bootstrap {
  public:
   // `store_events` makes the callbacks for each store that is opened.
-  Bootstrap(Replica& replica, std::function<mvcc::Store::Events()> store_events)
-      : replica_(replica), store_events_(std::move(store_events)) {}
+  Bootstrap(MemberEnv& env, MemberStatus& status, ReplaceableState& state, RaftStorage& storage,
+            std::function<mvcc::Store::Events()> store_events)
+      : env_(env),
+        status_(status),
+        state_(state),
+        storage_(storage),
+        store_events_(std::move(store_events)) {}
 
-  // Fills the replica's state, log and Raft core. A new member of a running cluster is only marked as
+  // Fills the state, log and Raft core. A new member of a running cluster is only marked as
   // joining: join() does the rest. So is a member that obeys --force-new-cluster only if others are silent.
   // Errors are for the operator, and say what to do.
   plugin::Status open();
@@ -54,11 +62,8 @@ class Bootstrap {
   void update_identity();
 
  private:
-  FileSystem& files() const { return *replica_.env.runtime.files; }
-  OpenRules rules() const {
-    return {replica_.env.runtime, replica_.env.options, replica_.env.data_dir,
-            replica_.env.host.dialer != nullptr};
-  }
+  FileSystem& files() const { return *env_.runtime.files; }
+  OpenRules rules() const { return {env_.runtime, env_.options, env_.data_dir, env_.host.dialer != nullptr}; }
 
   // ---- A new member
   plugin::Status found_cluster();
@@ -89,7 +94,10 @@ class Bootstrap {
   void refresh_identity() const;
   LogNote identity() const;
 
-  Replica& replica_;
+  MemberEnv& env_;
+  MemberStatus& status_;
+  ReplaceableState& state_;
+  RaftStorage& storage_;
   const std::function<mvcc::Store::Events()> store_events_;
   std::unique_ptr<Joiner> joiner_;
   std::vector<MemberInfo> must_be_silent_;  // for --force-new-cluster; not empty until that is checked

@@ -43,8 +43,8 @@ const telemetry::ByResult& applies(const NodeMetrics& metrics, EntryKind kind) {
 }
 
 // These exist while the member joins, too.
-void write_identity(const Replica& replica, MetricsWriter* out) {
-  const Membership& membership = replica.state.membership;
+void write_identity(const NodeMonitor::Parts& parts, MetricsWriter* out) {
+  const Membership& membership = parts.state.membership;
   const std::string self = api::to_hex(membership.self);
   out->gauge("etcd_server_version", "The etcd version whose API is served.", 1,
              {{"server_version", kEtcdVersion}});
@@ -52,22 +52,22 @@ void write_identity(const Replica& replica, MetricsWriter* out) {
     out->gauge("etcd_cluster_version", "The cluster's version.", 1,
                {{"cluster_version", version.substr(0, version.rfind('.'))}});
   if (membership.self != 0) out->gauge("etcd_server_id", "This member's id.", 1, {{"server_id", self}});
-  out->gauge("quorate_member_info", "This member's name.", 1, {{"name", replica.env.options.name}});
+  out->gauge("quorate_member_info", "This member's name.", 1, {{"name", parts.env.options.name}});
   out->gauge("etcd_server_has_leader", "1 if a leader is known.",
-             !replica.status.is_joining() && replica.storage.raft->leader());
+             !parts.status.is_joining() && parts.raft->leader());
   out->gauge("etcd_server_is_leader", "1 if this member leads.",
-             !replica.status.is_joining() && replica.storage.raft->is_leader());
+             !parts.status.is_joining() && parts.raft->is_leader());
   out->gauge("quorate_leader_priority", "This member's --leader-priority.",
-             replica.env.options.leader_priority);
-  if (!replica.status.is_joining()) {
+             parts.env.options.leader_priority);
+  if (!parts.status.is_joining()) {
     for (const auto& [id, obstacle, wait_ns] :
-         replica.replication.member_health->preference().preferred(replica.env.now_ns()))
+         parts.member_health->preference().preferred(parts.env.now_ns()))
       out->gauge("quorate_preferred_leader_wait_seconds",
                  "The least time until this leader hands over to a voter of higher priority.",
                  (wait_ns + 999'999'999) / 1'000'000'000,
                  {{"member", api::to_hex(id.value)}, {"reason", LeaderPreference::name_of(obstacle)}});
   }
-  out->gauge("etcd_server_is_learner", "1 if this member is a learner.", replica.state.is_learner());
+  out->gauge("etcd_server_is_learner", "1 if this member is a learner.", parts.state.is_learner());
   size_t learners = 0;
   for (const auto& [id, member] : membership.members()) learners += member.is_learner ? 1 : 0;
   out->gauge("quorate_learners", "Members without a vote, started or not.", learners);
@@ -75,7 +75,7 @@ void write_identity(const Replica& replica, MetricsWriter* out) {
   for (const auto& [id, member] : membership.members())
     out->gauge("etcd_network_known_peers", "1 for each member.", 1,
                {{"Local", self}, {"Remote", api::to_hex(id)}});
-  for (const Alarms::Alarm& alarm : replica.state.alarms.get(api::AlarmType::kNone)) {
+  for (const Alarms::Alarm& alarm : parts.state.alarms.get(api::AlarmType::kNone)) {
     if (alarm.type != api::AlarmType::kCorrupt && alarm.type != api::AlarmType::kNoSpace) continue;
     out->gauge("etcd_debugging_server_alarms", "1 for each active alarm.", 1,
                {{"alarm_type", alarm.type == api::AlarmType::kCorrupt ? "CORRUPT" : "NOSPACE"},
@@ -83,17 +83,15 @@ void write_identity(const Replica& replica, MetricsWriter* out) {
   }
 }
 
-void write_raft(const Replica& replica, MetricsWriter* out) {
-  const NodeMetrics& m = *replica.env.metrics;
+void write_raft(const NodeMonitor::Parts& parts, MetricsWriter* out) {
+  const NodeMetrics& m = *parts.env.metrics;
   out->counter("etcd_server_leader_changes_seen_total", "Leader changes.", m.leader_changes);
   out->counter("etcd_server_heartbeat_send_failures_total", "Heartbeats sent an interval or more late.",
                m.late_heartbeats);
-  out->gauge("etcd_server_proposals_committed_total", "The commit index.",
-             replica.storage.raft->commit_index().value);
+  out->gauge("etcd_server_proposals_committed_total", "The commit index.", parts.raft->commit_index().value);
   out->gauge("etcd_server_proposals_applied_total", "The applied index.",
-             replica.state.store().applied().value);
-  out->gauge("etcd_server_proposals_pending", "Proposals that await their outcome.",
-             replica.replication.proposals->size());
+             parts.state.store().applied().value);
+  out->gauge("etcd_server_proposals_pending", "Proposals that await their outcome.", parts.proposals->size());
   out->counter("etcd_server_proposals_failed_total", "Proposals refused, lost, timed out or cancelled.",
                m.failed_proposals);
   out->counter("etcd_server_read_indexes_failed_total", "Linearizable reads that got no read index in time.",
@@ -102,9 +100,8 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
                m.slow_read_indexes);
   out->counter("etcd_server_slow_apply_total", "Applies slower than --warning-apply-duration.",
                m.slow_applies);
-  out->gauge("etcd_debugging_auth_revision", "The revision of users and roles.",
-             replica.state.auth.revision());
-  out->gauge("quorate_raft_term", "The current term.", replica.storage.raft->term().value);
+  out->gauge("etcd_debugging_auth_revision", "The revision of users and roles.", parts.state.auth.revision());
+  out->gauge("quorate_raft_term", "The current term.", parts.raft->term().value);
   for (size_t kind = 0; kind < m.applied.size(); ++kind) {
     const std::string op = operation_name(kind);
     m.applied[kind].duration.for_each([&](const Histogram& histogram, Label success) {
@@ -112,31 +109,30 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
                      {{"op", op}, success, {"version", op.starts_with("V2") ? "v2" : "v3"}});
     });
   }
-  const wal::Stats wal = replica.storage.wal->stats();
+  const wal::Stats wal = parts.wal->stats();
   out->histogram("etcd_disk_wal_fsync_duration_seconds", "Time to sync the WAL.", m.wal.sync_duration);
   out->histogram("etcd_disk_wal_write_duration_seconds", "Time to write a WAL batch.", m.wal.write_duration);
   out->gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.", wal.bytes_written);
   out->gauge("quorate_wal_size_bytes", "Disk space of the WAL's segments and spares.", wal.bytes_on_disk);
   out->gauge("quorate_wal_retained_bytes", "Old WAL segments that are kept for members that are behind.",
              wal.retained_bytes);
-  out->gauge(
-      "quorate_disk_full", "1 while the disk of the WAL or of the engine is full.",
-      replica.replication.appender->is_full() || replica.replication.member_health->facts().engine_is_full);
+  out->gauge("quorate_disk_full", "1 while the disk of the WAL or of the engine is full.",
+             parts.appender->is_full() || parts.member_health->facts().engine_is_full);
   out->gauge("quorate_data_directory_lost",
              "1 while the member's directory or that of its WAL is moved or deleted.",
-             replica.replication.member_health->facts().directory_is_lost);
+             parts.member_health->facts().directory_is_lost);
 }
 
-void write_store(const Replica& replica, ServiceContext& context, MetricsWriter* out) {
+void write_store(const NodeMonitor::Parts& parts, ServiceContext& context, MetricsWriter* out) {
   const StorageQuota& quota = context.storage_quota();
-  const mvcc::Store& store = replica.state.store();
-  replica.env.metrics->store.write(out);
+  const mvcc::Store& store = parts.state.store();
+  parts.env.metrics->store.write(out);
   out->counter("etcd_mvcc_txn_total", "Transactions applied from the log.",
-               applies(*replica.env.metrics, EntryKind::kTxn).succeeded.count());
+               applies(*parts.env.metrics, EntryKind::kTxn).succeeded.count());
   out->gauge("etcd_debugging_mvcc_current_revision", "The current revision.", store.revision());
   out->gauge("etcd_debugging_mvcc_compact_revision", "The compacted revision.", store.compacted());
   out->gauge("quorate_auto_compaction", "1 if --auto-compaction-retention is set.",
-             replica.env.options.compaction_retention != 0);
+             parts.env.options.compaction_retention != 0);
   out->gauge("etcd_debugging_mvcc_keys_total", "Live keys.", store.keys());
   const uint64_t in_use = store.logical_size() + 4096;  // both sizes as Maintenance.Status has them
   out->gauge("etcd_mvcc_db_total_size_in_bytes", "Disk space of the storage engine.",
@@ -146,23 +142,23 @@ void write_store(const Replica& replica, ServiceContext& context, MetricsWriter*
   out->gauge("etcd_disk_defrag_inflight", "1 during a defragmentation.", store.is_compacting_engine());
   out->gauge("etcd_server_quota_backend_bytes", "The storage quota; negative: none.", quota.limit());
   out->gauge("quorate_quota_used_bytes", "What counts against the storage quota.", quota.used());
-  const DiskHealth& health = replica.replication.member_health->disks();
+  const DiskHealth& health = parts.member_health->disks();
   for (const DiskHealth::Disk* disk : {&health.wal(), &health.engine()})
     out->gauge("quorate_disk_delay_seconds", "The longest wait for the disk in the last few seconds.",
                static_cast<double>(disk->delay_ns) / 1e9, {{"disk", disk->label}});
   out->gauge("quorate_cache_size_bytes", "Memory of the record cache.", store.cache_bytes());
-  out->gauge("quorate_cache_limit_bytes", "The budget of the record cache.", replica.env.options.cache_bytes);
+  out->gauge("quorate_cache_limit_bytes", "The budget of the record cache.", parts.env.options.cache_bytes);
   out->gauge("quorate_engine_healthy", "1 if the storage engine accepts writes.",
              store.engine_state() == mvcc::EngineState::kHealthy);
   out->gauge("quorate_engine_unsynced_bytes", "Batches kept in memory until the engine has synced them.",
              store.retained_bytes());
   for (const auto& [name, value] : store.engine_statistics())
     out->gauge("quorate_engine_statistic", "The storage engine's own figures, as of the previous scrape.",
-               value, {{"engine", replica.env.options.engine_name}, {"name", name}});
+               value, {{"engine", parts.env.options.engine_name}, {"name", name}});
 }
 
-void write_leases_and_watches(const Replica& replica, MetricsWriter* out) {
-  const NodeMetrics& m = *replica.env.metrics;
+void write_leases_and_watches(const NodeMonitor::Parts& parts, MetricsWriter* out) {
+  const NodeMetrics& m = *parts.env.metrics;
   out->counter("etcd_debugging_lease_granted_total", "Leases granted.", m.lease_ttl.count());
   out->counter("etcd_debugging_lease_revoked_total", "Leases revoked, expired ones included.",
                applies(m, EntryKind::kLeaseRevoke).succeeded.count());
@@ -170,9 +166,9 @@ void write_leases_and_watches(const Replica& replica, MetricsWriter* out) {
   out->counter("etcd_debugging_server_lease_expired_total", "Leases expired as the leader.",
                m.expired_leases);
   out->histogram("etcd_debugging_lease_ttl_total", "Granted TTLs in seconds.", m.lease_ttl);
-  out->gauge("quorate_leases", "Leases that exist.", replica.state.lessor.size());
+  out->gauge("quorate_leases", "Leases that exist.", parts.state.lessor.size());
 
-  const watch::Hub& hub = *replica.hub;
+  const watch::Hub& hub = *parts.hub;
   const telemetry::RpcMetrics::Method& calls = m.rpc.of(api::MethodId::kWatch);
   out->gauge("etcd_debugging_mvcc_watch_stream_total", "Open watch streams.",
              calls.started - std::accumulate(calls.handled.begin(), calls.handled.end(), uint64_t{0}));
@@ -186,19 +182,19 @@ void write_leases_and_watches(const Replica& replica, MetricsWriter* out) {
              static_cast<double>(hub.lag_ns()) / 1e9);
 }
 
-void write_peers(const Replica& replica, MetricsWriter* out) {
-  const peer::Peers* peers = replica.replication.cluster->peers();
+void write_peers(const NodeMonitor::Parts& parts, MetricsWriter* out) {
+  const peer::Peers* peers = parts.cluster->peers();
   if (peers == nullptr) return;
   for (const MemberId other :
-       peers->conflicts().lasting(replica.env.options.election_ms * 1'000'000ull, replica.env.now_ns()))
+       peers->conflicts().lasting(parts.env.options.election_ms * 1'000'000ull, parts.env.now_ns()))
     out->gauge("quorate_membership_conflict", "1 for each member that disagrees about who is a member.", 1,
                {{"member", api::to_hex(other.value)}});
   for (const auto& [member, address] : peers->twins().copies())
     out->gauge("quorate_member_copy", "1 for each copy of a member that this one refuses.", 1,
                {{"member", api::to_hex(member.value)}, {"address", address}});
-  const std::string self = api::to_hex(replica.state.membership.self);
+  const std::string self = api::to_hex(parts.state.membership.self);
   const auto for_each = [&](const auto& visit) {
-    for (const auto& [id, member] : replica.state.membership.members())
+    for (const auto& [id, member] : parts.state.membership.members())
       if (const PeerMetrics* m = peers->metrics(MemberId(id))) visit(MemberId(id), api::to_hex(id), *m);
   };
   const auto counter = [&](std::string_view name, std::string_view help, std::string_view label,
@@ -272,9 +268,9 @@ void write_transfers(const std::string& direction, std::string_view label,
     out->histogram(duration, "Time to transfer a snapshot.", m.duration, {{label, api::to_hex(id.value)}});
 }
 
-void write_integrity(const Replica& replica, const SelfCheck& check, MetricsWriter* out) {
-  const NodeMetrics& m = *replica.env.metrics;
-  const Snapshots& snapshots = *replica.snapshots;
+void write_integrity(const NodeMonitor::Parts& parts, const Snapshots& snapshots, const SelfCheck& check,
+                     MetricsWriter* out) {
+  const NodeMetrics& m = *parts.env.metrics;
   write_transfers(
       "send", "To", snapshots.sent(), [&](MemberId id) { return snapshots.is_sending(id); }, out);
   write_transfers(
@@ -284,7 +280,7 @@ void write_integrity(const Replica& replica, const SelfCheck& check, MetricsWrit
   out->counter("quorate_snapshots_installed_total", "Snapshots that replaced the local state.",
                m.installed_snapshots);
   out->gauge("quorate_state_valid", "0 while clients are refused because the state is or may be wrong.",
-             replica.status.is_state_good());
+             parts.status.is_state_good());
   for (const auto& [name, verdict] : {std::pair{"agreed", Verdict::kAgreed},
                                       {"diverged", Verdict::kDiverged},
                                       {"unsettled", Verdict::kUnsettled}})
@@ -323,7 +319,7 @@ void write_waits(const Limits& limits, uint64_t now_ns, MetricsWriter* out) {
 
 }  // namespace
 
-void NodeMonitor::enable_extensive_metrics() { replica_.env.metrics->rpc.extensive = true; }
+void NodeMonitor::enable_extensive_metrics() { parts_.env.metrics->rpc.extensive = true; }
 
 void NodeMonitor::share_metrics(std::function<void(MetricsWriter*)> host_metrics) {
   context_.set_metrics_source([this, host_metrics = std::move(host_metrics)](MetricsWriter* out) {
@@ -333,25 +329,25 @@ void NodeMonitor::share_metrics(std::function<void(MetricsWriter*)> host_metrics
 }
 
 void NodeMonitor::write_metrics(MetricsWriter* out) {
-  write_identity(replica_, out);
-  replica_.env.metrics->rpc.write(out);
-  if (replica_.status.is_joining()) return;
-  write_raft(replica_, out);
-  write_store(replica_, context_, out);
-  write_leases_and_watches(replica_, out);
-  write_v2(replica_.state.v2, out);
-  write_peers(replica_, out);
-  write_integrity(replica_, repair_.self_check(), out);
-  write_waits(context_.limits(), replica_.env.now_ns(), out);
+  write_identity(parts_, out);
+  parts_.env.metrics->rpc.write(out);
+  if (parts_.status.is_joining()) return;
+  write_raft(parts_, out);
+  write_store(parts_, context_, out);
+  write_leases_and_watches(parts_, out);
+  write_v2(parts_.state.v2, out);
+  write_peers(parts_, out);
+  write_integrity(parts_, *repair_.snapshots(), repair_.self_check(), out);
+  write_waits(context_.limits(), parts_.env.now_ns(), out);
   context_.load().write_metrics(out);
   context_.quotas().write_metrics(out);
   out->gauge("quorate_authorizer_inactive",
              "1 if an authorizer plugin is loaded and authentication is disabled.",
              context_.authorizer().has_inactive_plugin());
   out->gauge("quorate_root_password_unused", "1 if ETCD_ROOT_PASSWORD is set and authentication is disabled.",
-             is_root_password_unused(replica_));
+             is_root_password_unused(parts_.env, parts_.status, parts_.state.auth));
   context_.standby().write_metrics(out);
-  if (!replica_.status.is_halted()) replica_.state.store().refresh_engine_statistics();
+  if (!parts_.status.is_halted()) parts_.state.store().refresh_engine_statistics();
 }
 
 }  // namespace quorate::server

@@ -32,9 +32,7 @@ Cluster::Hooks PeerService::cluster_hooks() {
     }
     return true;
   };
-  hooks.versions = [this] {
-    return peer::Versions{replica_.state.required_protocol(), replica_.env.newest_protocol};
-  };
+  hooks.versions = [this] { return peer::Versions{state_.required_protocol(), env_.newest_protocol}; };
   hooks.on_contradicted = [this] { repair_.on_contradicted(); };
   hooks.on_leaderless = [this] {
     context_.calls().finish_if(
@@ -66,42 +64,38 @@ void PeerService::answer_as_leader(const AskCall& call, Cluster::Answered done) 
 }
 
 LeaderAnswer PeerService::log_end() const {
-  const raft::RaftCore& core = *replica_.storage.raft;
+  const raft::RaftCore& core = *storage_.raft;
   return {LeaderAnswer::Kind::kDone, {}, static_cast<int64_t>(core.term().value), core.log().last().index};
 }
 
 // The member that asks may not vote, so it does not count towards the quorum that confirms the read index.
 void PeerService::confirm_log_end(Cluster::Answered done) {
-  replica_.replication.reads->wait(
-      [this, done = std::move(done)](const std::optional<api::RpcError>& error) mutable {
-        done(!error && replica_.storage.raft->is_leader()
-                 ? log_end()
-                 : LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
-      });
+  replication_.reads->wait([this, done = std::move(done)](const std::optional<api::RpcError>& error) mutable {
+    done(!error && storage_.raft->is_leader() ? log_end()
+                                              : LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
+  });
 }
 
 // Makes the log longer than `index`, or moves it some way there, with entries that change nothing.
 void PeerService::extend_log(Index index) {
   constexpr uint64_t kMaxEntries = 10'000;
-  const Index last = replica_.storage.raft->log().last().index;
+  const Index last = storage_.raft->log().last().index;
   for (uint64_t n = last > index ? 0 : std::min(index - last, kMaxEntries) + 1; n > 0; --n) {
-    if (replica_.replication.proposals->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion),
-                                                [](Outcome&) {}))
+    if (replication_.proposals->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion),
+                                        [](Outcome&) {}))
       return;
   }
 }
 
 // The member's recovery target has changed, or what it remembers of the others' logs.
 void PeerService::store_note(const std::string& note) {
-  replica_.storage.metadata.config = note;
+  storage_.metadata.config = note;
   wal::Batch batch;
-  batch.metadata = replica_.storage.metadata;
-  const bool settled =
-      replica_.replication.stamp->is_copy() && !replica_.replication.vote_guard->is_unchecked_copy();
-  replica_.storage.wal->append(std::move(batch),
-                               [this, settled](const plugin::Status& status, const wal::Appended&) {
-                                 if (settled && status.ok()) replica_.replication.stamp->adopt();
-                               });
+  batch.metadata = storage_.metadata;
+  const bool settled = replication_.stamp->is_copy() && !replication_.vote_guard->is_unchecked_copy();
+  storage_.wal->append(std::move(batch), [this, settled](const plugin::Status& status, const wal::Appended&) {
+    if (settled && status.ok()) replication_.stamp->adopt();
+  });
 }
 
 }  // namespace quorate::server

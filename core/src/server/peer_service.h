@@ -5,6 +5,8 @@
 #pragma once
 
 #include "server/leases/lease_keeper.h"
+#include "server/member/raft_storage.h"
+#include "server/member/replication.h"
 #include "server/repair.h"
 #include "server/rpc/proxied_response.h"
 #include "server/rpc/service_context.h"
@@ -13,9 +15,16 @@ namespace quorate::server {
 
 class PeerService {
  public:
-  PeerService(Replica& replica, ServiceContext& context, StateRepair& repair,
+  PeerService(const MemberEnv& env, const ReplicatedState& state, RaftStorage& storage,
+              Replication& replication, ServiceContext& context, StateRepair& repair,
               const std::unique_ptr<LeaseKeeper>& leases)
-      : replica_(replica), context_(context), repair_(repair), leases_(leases) {}
+      : env_(env),
+        state_(state),
+        storage_(storage),
+        replication_(replication),
+        context_(context),
+        repair_(repair),
+        leases_(leases) {}
 
   // The hooks for the Cluster, except on_fatal and is_busy, which concern the whole node.
   Cluster::Hooks cluster_hooks();
@@ -28,7 +37,10 @@ class PeerService {
   void confirm_log_end(Cluster::Answered done);
   void extend_log(Index index);
 
-  Replica& replica_;
+  const MemberEnv& env_;
+  const ReplicatedState& state_;
+  RaftStorage& storage_;
+  Replication& replication_;
   ServiceContext& context_;
   StateRepair& repair_;
   const std::unique_ptr<LeaseKeeper>& leases_;

@@ -21,16 +21,16 @@ void ReadyGate::catch_up() {
 }
 
 void ReadyGate::first_read(uint64_t attempt) {
-  replica_.replication.reads->wait([this, attempt](const std::optional<api::RpcError>& error) {
-    if (replica_.status.is_halted() || attempt != attempts_) return;
+  parts_.reads->wait([this, attempt](const std::optional<api::RpcError>& error) {
+    if (parts_.status.is_halted() || attempt != attempts_) return;
     if (error) return first_read(attempt);
-    replica_.state.tokens.confirm(replica_.env.now_ns());
-    if (replica_.replication.cluster->alone()) return on_caught_up();
+    parts_.tokens.confirm(parts_.env.now_ns());
+    if (parts_.cluster->alone()) return on_caught_up();
     // The log may be of another history with the same terms and indexes. Equal state hashes rule that out.
-    replica_.replication.apply_queue->when_applied(replica_.state.store().applied(), [this, attempt] {
-      repair_.self_check().compare_now(replica_.state.store().applied(), replica_.state.store().state_hash(),
-                                       replica_.env.now_ns(), [this, attempt] {
-                                         if (!replica_.status.is_halted() && attempt == attempts_)
+    parts_.apply_queue->when_applied(parts_.state.store().applied(), [this, attempt] {
+      repair_.self_check().compare_now(parts_.state.store().applied(), parts_.state.store().state_hash(),
+                                       parts_.env.now_ns(), [this, attempt] {
+                                         if (!parts_.status.is_halted() && attempt == attempts_)
                                            on_caught_up();
                                        });
     });
@@ -39,13 +39,13 @@ void ReadyGate::first_read(uint64_t attempt) {
 
 void ReadyGate::on_caught_up() {
   caught_up_ = true;
-  replica_.status.on_caught_up();
+  parts_.status.on_caught_up();
   context_.local_reads().allow(true);
   if (!root_setup_.is_pending()) admit_clients();
-  replica_.env.runtime.executor->cancel(std::exchange(early_timer_, 0));
+  parts_.env.runtime.executor->cancel(std::exchange(early_timer_, 0));
   context_.local_reads().release({});
   if (publishing_ == 0) publish_self();
-  if (publishing_ == 0 && !replica_.replication.cluster->alone()) mark_start();
+  if (publishing_ == 0 && !parts_.cluster->alone()) mark_start();
   root_setup_.start();
   maybe_ready();
 }
@@ -58,21 +58,20 @@ void ReadyGate::on_root_set_up() {
 // A member without a leader serves what it has after a while, unless that may be older than what it served
 // before. A member that has lost its log has nothing to serve.
 void ReadyGate::arm_early_timer() {
-  Executor& executor = *replica_.env.runtime.executor;
+  Executor& executor = *parts_.env.runtime.executor;
   executor.cancel(early_timer_);
-  early_timer_ = executor.at(replica_.env.now_ns() + kLeaderWaitNs, [this] {
+  early_timer_ = executor.at(parts_.env.now_ns() + kLeaderWaitNs, [this] {
     early_timer_ = 0;
     // These watches came before it was known how far behind the member is.
-    if (replica_.replication.member_health->must_refuse_streams()) {
+    if (parts_.member_health->must_refuse_streams()) {
       context_.calls().finish_if([](const Call& call) { return api::is_watch(call.method().id); },
                                  member_is_behind());
     }
     // While no client is admitted, client libraries use the other members. That is better where this member
     // has a leader and much to apply, or is cut off from members that may have one.
-    if (replica_.replication.member_health->must_proxy() ||
-        (!replica_.storage.raft->leader() && !replica_.replication.cluster->others_may_lead()))
+    if (parts_.member_health->must_proxy() || (!parts_.raft->leader() && !parts_.cluster->others_may_lead()))
       admit_clients();
-    const bool readable = replica_.storage.metadata.config != kRelearns && !may_lack_writes();
+    const bool readable = parts_.metadata.config != kRelearns && !may_lack_writes();
     context_.local_reads().allow(readable);
     std::optional<api::RpcError> error;
     if (!context_.local_reads().are_served())
@@ -85,8 +84,8 @@ void ReadyGate::arm_early_timer() {
 // After a crash the engine is behind the log. The entries in between may have been acknowledged, and without
 // a leader it is unknown which of them are committed.
 bool ReadyGate::may_lack_writes() const {
-  const raft::RaftLog& log = replica_.storage.raft->log();
-  const Index applied = replica_.state.store().applied();
+  const raft::RaftLog& log = parts_.raft->log();
+  const Index applied = parts_.state.store().applied();
   if (applied < log.base().index) return true;
   for (Index i = applied + 1; i <= log.last().index; i = i + 1) {
     const raft::Entry& entry = log.at(i);
@@ -115,17 +114,17 @@ void ReadyGate::on_leading(const OpenResult& opened) {
 }
 
 void ReadyGate::tick() {
-  if (ready_ && caught_up_ && publishing_ == 0 && !replica_.status.is_halted()) publish_self();
+  if (ready_ && caught_up_ && publishing_ == 0 && !parts_.status.is_halted()) publish_self();
 }
 
 // Publishes this member's name and client URLs, unless the cluster has them.
 void ReadyGate::publish_self() {
-  const MemberInfo* known = replica_.state.membership.find(replica_.state.membership.self);
+  const MemberInfo* known = parts_.state.membership.find(parts_.state.membership.self);
   if (known == nullptr) return;  // removed, or not applied here yet
   MemberInfo info = *known;
-  info.name = replica_.env.options.name;
-  info.client_urls = replica_.env.options.client_urls;
-  info.node_id = replica_.storage.metadata.node_id;
+  info.name = parts_.env.options.name;
+  info.client_urls = parts_.env.options.client_urls;
+  info.node_id = parts_.metadata.node_id;
   if (info == *known) return;
   ++publishing_;
   const auto done = [this](bool published) {
@@ -134,29 +133,29 @@ void ReadyGate::publish_self() {
       return maybe_ready();
     }
     // There is no leader, or it is busy.
-    publish_timer_ = replica_.env.runtime.executor->at(replica_.env.now_ns() + kPublishRetryNs, [this] {
+    publish_timer_ = parts_.env.runtime.executor->at(parts_.env.now_ns() + kPublishRetryNs, [this] {
       publish_timer_ = 0;
       --publishing_;
-      if (!replica_.status.is_halted()) publish_self();
+      if (!parts_.status.is_halted()) publish_self();
       maybe_ready();
     });
   };
-  const auto error = replica_.replication.proposals->propose(
-      encode_entry(EntryKind::kPublish, encode_member(info)), [this, done](Outcome& outcome) {
-        if (!replica_.status.is_halted()) done(!outcome.error);
-      });
+  const auto error = parts_.proposals->propose(encode_entry(EntryKind::kPublish, encode_member(info)),
+                                               [this, done](Outcome& outcome) {
+                                                 if (!parts_.status.is_halted()) done(!outcome.error);
+                                               });
   if (error) done(false);
 }
 
 void ReadyGate::publish_version() {
-  if (replica_.state.membership.cluster_version == kEtcdMinorVersion) return;
+  if (parts_.state.membership.cluster_version == kEtcdMinorVersion) return;
   ++publishing_;
   const auto done = [this] {
     --publishing_;
     maybe_ready();
   };
-  const auto error = replica_.replication.proposals->propose(
-      encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion), [done](Outcome&) { done(); });
+  const auto error = parts_.proposals->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion),
+                                               [done](Outcome&) { done(); });
   if (error) done();
 }
 
@@ -164,9 +163,8 @@ void ReadyGate::publish_version() {
 // one acknowledged it, and so notice a disk that is rolled back to before this start although no client has
 // written since (promises.h). Nothing waits for it.
 void ReadyGate::mark_start() {
-  if (const MemberInfo* self = replica_.state.membership.find(replica_.state.membership.self))
-    (void)replica_.replication.proposals->propose(encode_entry(EntryKind::kPublish, encode_member(*self)),
-                                                  [](Outcome&) {});
+  if (const MemberInfo* self = parts_.state.membership.find(parts_.state.membership.self))
+    (void)parts_.proposals->propose(encode_entry(EntryKind::kPublish, encode_member(*self)), [](Outcome&) {});
 }
 
 // After --force-new-cluster the member is not ready before the engine has synced the removals: a start
@@ -174,12 +172,12 @@ void ReadyGate::mark_start() {
 void ReadyGate::drop_members(const OpenResult& opened) {
   if (opened.dropped_members.members().empty() || std::exchange(drop_proposed_, true)) return;
   ++publishing_;
-  const auto error = replica_.replication.proposals->propose(
+  const auto error = parts_.proposals->propose(
       encode_entry(EntryKind::kForgetMembers, encode_forgotten(opened.dropped_members, opened.shared_log)),
       [this](Outcome& outcome) {
-        if (replica_.status.is_halted()) return;
+        if (parts_.status.is_halted()) return;
         if (outcome.error) return hooks_.on_fatal(outcome.error->text);
-        drop_index_ = replica_.state.store().applied();
+        drop_index_ = parts_.state.store().applied();
       });
   if (error) hooks_.on_fatal(error->text);
 }
@@ -192,7 +190,7 @@ void ReadyGate::on_synced(Index index) {
 }
 
 void ReadyGate::close() {
-  for (const TimerId timer : {publish_timer_, early_timer_}) replica_.env.runtime.executor->cancel(timer);
+  for (const TimerId timer : {publish_timer_, early_timer_}) parts_.env.runtime.executor->cancel(timer);
   root_setup_.close();
   context_.local_reads().drop_waiters();
 }

@@ -9,21 +9,39 @@
 #include <string>
 
 #include "server/bootstrap.h"
+#include "server/member/member_env.h"
+#include "server/member/member_status.h"
+#include "server/member/raft_storage.h"
+#include "server/member/replication.h"
 #include "server/repair.h"
 #include "server/root_setup.h"
 #include "server/rpc/service_context.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server {
 
 class ReadyGate {
  public:
+  struct Parts {
+    const MemberEnv& env;
+    MemberStatus& status;
+    const ReplicatedState& state;
+    auth::TokenTable& tokens;
+    const Late<raft::RaftCore>& raft;
+    const wal::Metadata& metadata;
+    const Late<MemberHealth>& member_health;
+    const Late<Cluster>& cluster;
+    Late<ReadBarriers>& reads;
+    Late<Proposals>& proposals;
+    Late<ApplyQueue>& apply_queue;
+  };
   struct Hooks {
     std::function<void()> on_serving;  // see NodeEvents; once
     std::function<void()> on_ready;    // the same
     std::function<void(const std::string& why)> on_fatal;
   };
-  ReadyGate(Replica& replica, ServiceContext& context, StateRepair& repair, Hooks hooks)
-      : replica_(replica), context_(context), repair_(repair), hooks_(std::move(hooks)) {}
+  ReadyGate(const Parts& parts, ServiceContext& context, StateRepair& repair, Hooks hooks)
+      : parts_(parts), context_(context), repair_(repair), hooks_(std::move(hooks)) {}
 
   // Holds serializable reads back until a read index that is taken from now on is applied.
   void catch_up();
@@ -49,12 +67,12 @@ class ReadyGate {
   void mark_start();
   void drop_members(const OpenResult& opened);
 
-  Replica& replica_;
+  const Parts parts_;
   ServiceContext& context_;
   StateRepair& repair_;
   const Hooks hooks_;
   RootSetup root_setup_{
-      replica_,
+      {parts_.env, parts_.status, parts_.state, parts_.proposals},
       context_.admin(),
       {.is_caught_up = [this] { return caught_up_; }, .on_done = [this] { on_root_set_up(); }}};
   uint64_t attempts_ = 0;    // to catch up; only the latest counts

@@ -13,22 +13,44 @@
 
 #include "server/integrity/contents_check.h"
 #include "server/integrity/self_check.h"
-#include "server/member/replica.h"
+#include "server/member/member_env.h"
+#include "server/member/member_status.h"
+#include "server/member/raft_storage.h"
+#include "server/member/replication.h"
+#include "server/replication/snapshots.h"
 #include "server/rpc/call_registry.h"
+#include "server/state/replicated_state.h"
+#include "watch/hub.h"
 
 namespace quorate::server {
 
 class StateRepair {
  public:
+  struct Parts {
+    MemberEnv& env;
+    MemberStatus& status;
+    ReplaceableState& state;
+    Late<raft::RaftCore>& raft;
+    Late<wal::Wal>& wal;
+    const wal::Metadata& metadata;
+    const Late<MemberHealth>& member_health;
+    Late<Scheduler>& scheduler;
+    Late<LeaderClient>& leader_client;
+    Late<LogRetention>& retention;
+    Late<Pipeline>& pipeline;
+    Late<VoteGuard>& vote_guard;
+    Late<Cluster>& cluster;
+    Late<watch::Hub>& hub;
+  };
   struct Hooks {
     std::function<mvcc::Store::Events()> store_events;
     std::function<void()> on_installed;  // a snapshot has replaced the state, the member list included
     std::function<void(const std::string& why)> on_fatal;
   };
-  StateRepair(Replica& replica, CallRegistry& calls, Hooks hooks)
-      : replica_(replica), calls_(calls), hooks_(std::move(hooks)) {}
+  StateRepair(const Parts& parts, CallRegistry& calls, Hooks hooks)
+      : parts_(parts), calls_(calls), hooks_(std::move(hooks)) {}
 
-  // Makes the replica's Snapshots and the checks. The arguments are those of OpenResult.
+  // Makes the Snapshots and the checks. The arguments are those of OpenResult.
   void assemble(Index replay_until, const std::string& damaged_store);
   // Asks the leader for a snapshot, again and again, for as long as the state or the log is lost.
   void ask_for_snapshot();
@@ -38,6 +60,8 @@ class StateRepair {
   void close();
 
   SelfCheck& self_check() { return *self_check_; }
+  // Empty before assemble(). The Server resets it, at its place in the order of a stop.
+  Late<Snapshots>& snapshots() { return snapshots_; }
 
   // ---- Events
   // The state is invalid as of `index`.
@@ -70,9 +94,10 @@ class StateRepair {
   void announce_health(Index index);
   void ask_to_be_passed(raft::RaftLog::Position leaders);
 
-  Replica& replica_;
+  const Parts parts_;
   CallRegistry& calls_;
   const Hooks hooks_;
+  Late<Snapshots> snapshots_;
   std::unique_ptr<SelfCheck> self_check_;
   std::unique_ptr<ContentsCheck> contents_check_;
   std::vector<ReplaceableState::Store> replaced_;  // by a snapshot whose Base is not durable yet

@@ -19,42 +19,42 @@ std::string encode_change(auth::Change change, const Request& request) {
 
 }  // namespace
 
-plugin::Status save_root_setup(const Replica& replica, bool is_founder) {
-  FileSystem& files = *replica.env.runtime.files;
-  const std::string path = replica.env.data_dir.path(kRootSetupFile);
-  const std::string& hash = replica.env.options.root_password_hash;
-  if (is_founder && !hash.empty() && replica.env.options.standby.urls.empty()) {
+plugin::Status save_root_setup(const MemberEnv& env, bool is_founder) {
+  FileSystem& files = *env.runtime.files;
+  const std::string path = env.data_dir.path(kRootSetupFile);
+  const std::string& hash = env.options.root_password_hash;
+  if (is_founder && !hash.empty() && env.options.standby.urls.empty()) {
     return replace_file(files, path, [&](const std::string&, File& file) {
       return file.write_at(0, {hash.data(), hash.size()});
     });
   }
   if (plugin::FileStat stat; files.stat(path.c_str(), &stat).code() == plugin::Code::kNotFound) return {};
   if (plugin::Status s = files.remove(path.c_str()); !s.ok()) return s;
-  return files.sync_dir(replica.env.data_dir.member_directory().c_str());
+  return files.sync_dir(env.data_dir.member_directory().c_str());
 }
 
-plugin::Status load_root_setup(Replica& replica) {
-  const std::string path = replica.env.data_dir.path(kRootSetupFile);
+plugin::Status load_root_setup(const MemberEnv& env, MemberStatus& status) {
+  const std::string path = env.data_dir.path(kRootSetupFile);
   std::string hash;
-  const plugin::Status status = read_file(*replica.env.runtime.files, path, auth::kMaxNameBytes, &hash);
-  if (!status.ok()) return status.code() == plugin::Code::kNotFound ? plugin::Status() : status;
-  if (!replica.env.options.root_password_hash.empty()) hash = replica.env.options.root_password_hash;
+  const plugin::Status read = read_file(*env.runtime.files, path, auth::kMaxNameBytes, &hash);
+  if (!read.ok()) return read.code() == plugin::Code::kNotFound ? plugin::Status() : read;
+  if (!env.options.root_password_hash.empty()) hash = env.options.root_password_hash;
   if (hash.empty())
     return {plugin::Code::kCorruption, path + " is empty; set ETCD_ROOT_PASSWORD again for this start"};
-  replica.status.begin_root_setup(std::move(hash));
+  status.begin_root_setup(std::move(hash));
   return {};
 }
 
-bool is_root_password_unused(const Replica& replica) {
-  return !replica.env.options.root_password_hash.empty() && !replica.status.is_root_setup_pending() &&
-         !replica.state.auth.enabled() && !replica.status.is_auth_replay_pending();
+bool is_root_password_unused(const MemberEnv& env, const MemberStatus& status, const auth::AuthStore& auth) {
+  return !env.options.root_password_hash.empty() && !status.is_root_setup_pending() && !auth.enabled() &&
+         !status.is_auth_replay_pending();
 }
 
 void RootSetup::start() {
   if (std::exchange(has_started_, true)) return;
   if (is_pending()) return step();
-  if (!replica_.env.options.root_password_hash.empty() && replica_.state.auth.enabled())
-    log_info(replica_.env.runtime.log,
+  if (!parts_.env.options.root_password_hash.empty() && parts_.state.auth.enabled())
+    log_info(parts_.env.runtime.log,
              "authentication is enabled; ETCD_ROOT_PASSWORD does not change the password of an existing "
              "cluster");
   warn_if_open();
@@ -62,26 +62,26 @@ void RootSetup::start() {
 
 // All founders propose the same steps. Each step succeeds once, and the state says which is next.
 void RootSetup::step() {
-  if (replica_.status.is_halted()) return;
-  if (!hooks_.is_caught_up() || !replica_.status.is_state_good()) return step_later();
+  if (parts_.status.is_halted()) return;
+  if (!hooks_.is_caught_up() || !parts_.status.is_state_good()) return step_later();
   const std::optional<std::string> change = next_change();
   if (!change) return finish();
   auto error = admin_.require_protocol(peer::kAuthVersion, "users and roles");
   if (!error) {
     // Without an identity, so that it is refused if it arrives after authentication was enabled.
-    error = replica_.replication.proposals->propose(encode_entry(EntryKind::kAuthChange, *change),
-                                                    [this](Outcome&) { step_later(); });
+    error = parts_.proposals->propose(encode_entry(EntryKind::kAuthChange, *change),
+                                      [this](Outcome&) { step_later(); });
   }
   if (!error) return;
   if (std::exchange(last_error_, error->text) != error->text)
-    log_warn(replica_.env.runtime.log, "cannot enable authentication yet", {{"error", error->text}});
+    log_warn(parts_.env.runtime.log, "cannot enable authentication yet", {{"error", error->text}});
   step_later();
 }
 
 void RootSetup::step_later() {
   constexpr uint64_t kPauseNs = 10'000'000;
-  if (replica_.status.is_halted()) return;
-  timer_ = replica_.env.runtime.executor->at(replica_.env.now_ns() + kPauseNs, [this] {
+  if (parts_.status.is_halted()) return;
+  timer_ = parts_.env.runtime.executor->at(parts_.env.now_ns() + kPauseNs, [this] {
     timer_ = 0;
     step();
   });
@@ -89,9 +89,9 @@ void RootSetup::step_later() {
 
 // None: the set-up is complete, or the cluster is not a new one.
 std::optional<std::string> RootSetup::next_change() const {
-  const auth::AuthStore& state = replica_.state.auth;
-  const bool is_empty = replica_.state.store().revision() == 1 && replica_.state.lessor.size() == 0 &&
-                        !replica_.state.v2.was_written() && replica_.state.standby.role == StandbyRole::kNone;
+  const auth::AuthStore& state = parts_.state.auth;
+  const bool is_empty = parts_.state.store().revision() == 1 && parts_.state.lessor.size() == 0 &&
+                        !parts_.state.v2.was_written() && parts_.state.standby.role == StandbyRole::kNone;
   if (state.enabled() || !is_empty) return std::nullopt;
   const auth::User* root = state.find_user(auth::kRoot);
   const bool has_role = state.roles().contains(auth::kRoot);
@@ -102,7 +102,7 @@ std::optional<std::string> RootSetup::next_change() const {
 
   if (root == nullptr) {
     std::string hash;
-    wire::append_base64(replica_.status.pending_root_hash(), &hash);
+    wire::append_base64(parts_.status.pending_root_hash(), &hash);
     return encode_change(auth::Change::kUserAdd,
                          api::AuthUserAddRequest{.name = auth::kRoot, .hashedPassword = hash});
   }
@@ -115,31 +115,31 @@ std::optional<std::string> RootSetup::next_change() const {
 }
 
 void RootSetup::finish() {
-  replica_.status.end_root_setup();
+  parts_.status.end_root_setup();
   // If the file survives, the next start finds nothing left to do.
-  replica_.env.runtime.executor->offload(
+  parts_.env.runtime.executor->offload(
       Lane::kBulk,
-      [files = replica_.env.runtime.files, path = replica_.env.data_dir.path(kRootSetupFile)] {
+      [files = parts_.env.runtime.files, path = parts_.env.data_dir.path(kRootSetupFile)] {
         (void)files->remove(path.c_str());
       },
       [] {});
-  if (replica_.state.auth.enabled())
-    log_info(replica_.env.runtime.log, "the new cluster has the user root, and authentication is enabled");
+  if (parts_.state.auth.enabled())
+    log_info(parts_.env.runtime.log, "the new cluster has the user root, and authentication is enabled");
   warn_if_open();
   hooks_.on_done();
 }
 
 void RootSetup::warn_if_open() const {
-  if (!is_root_password_unused(replica_)) return;
-  log_warn(replica_.env.runtime.log,
+  if (!is_root_password_unused(parts_.env, parts_.status, parts_.state.auth)) return;
+  log_warn(parts_.env.runtime.log,
            "authentication is off although ETCD_ROOT_PASSWORD is set, because that applies only to a new, "
            "empty cluster",
-           {{"action", replica_.state.standby.is_standby()
+           {{"action", parts_.state.standby.is_standby()
                            ? "enable authentication on the source, or unset the variable"
                            : "run `quoratectl user add root` and `quoratectl auth enable`, or unset the "
                              "variable"}});
 }
 
-void RootSetup::close() { replica_.env.runtime.executor->cancel(std::exchange(timer_, 0)); }
+void RootSetup::close() { parts_.env.runtime.executor->cancel(std::exchange(timer_, 0)); }
 
 }  // namespace quorate::server

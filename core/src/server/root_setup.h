@@ -8,7 +8,10 @@
 #include <optional>
 #include <string>
 
-#include "server/member/replica.h"
+#include "server/member/member_env.h"
+#include "server/member/member_status.h"
+#include "server/member/replication.h"
+#include "server/state/replicated_state.h"
 
 namespace quorate::server {
 
@@ -16,23 +19,29 @@ class Admin;
 
 // Records the pending set-up of a member that is about to be founded, or drops a leftover one. Durable when
 // it returns.
-plugin::Status save_root_setup(const Replica& replica, bool is_founder);
+plugin::Status save_root_setup(const MemberEnv& env, bool is_founder);
 // Begins the set-up in the status, if the data directory has a pending one.
-plugin::Status load_root_setup(Replica& replica);
+plugin::Status load_root_setup(const MemberEnv& env, MemberStatus& status);
 
 // The member was given a root password, and its cluster is open all the same.
-bool is_root_password_unused(const Replica& replica);
+bool is_root_password_unused(const MemberEnv& env, const MemberStatus& status, const auth::AuthStore& auth);
 
 class RootSetup {
  public:
+  struct Parts {
+    const MemberEnv& env;
+    MemberStatus& status;
+    const ReplicatedState& state;
+    Late<Proposals>& proposals;
+  };
   struct Hooks {
     std::function<bool()> is_caught_up;
     std::function<void()> on_done;  // a pending set-up has ended, with or without success
   };
-  RootSetup(Replica& replica, const Admin& admin, Hooks hooks)
-      : replica_(replica), admin_(admin), hooks_(std::move(hooks)) {}
+  RootSetup(const Parts& parts, const Admin& admin, Hooks hooks)
+      : parts_(parts), admin_(admin), hooks_(std::move(hooks)) {}
 
-  bool is_pending() const { return replica_.status.is_root_setup_pending(); }
+  bool is_pending() const { return parts_.status.is_root_setup_pending(); }
   // The member has caught up. Only the first call has an effect.
   void start();
   void close();
@@ -44,7 +53,7 @@ class RootSetup {
   void finish();
   void warn_if_open() const;
 
-  Replica& replica_;
+  const Parts parts_;
   const Admin& admin_;
   const Hooks hooks_;
   TimerId timer_ = 0;

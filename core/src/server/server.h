@@ -1,10 +1,16 @@
-// A node: builds the components, wires them together, and stops them. The work is theirs:
+// A node: builds the components, wires them together, and stops them. It alone holds all five parts of a
+// member:
 //
-//   Bootstrap        opens the data directory          ServiceContext   what RPC handlers use
-//   Replica          state, log and Raft               StateRepair      checks and replaces the state
-//   PeerService      requests of other members         ReadyGate        when clients are served
-//   NodeMonitor      health checks and metrics         LeaseKeeper      when leases end
-//   Standby          follows another cluster
+//   MemberEnv        options, directory, host's services   RaftStorage      Raft and its log
+//   MemberStatus     whether it serves                     Replication      what drives Raft
+//   ReplicatedState  what the log has built
+//
+// The work is done by the classes that it gives those parts to:
+//
+//   Bootstrap        opens the data directory              ServiceContext   what RPC handlers use
+//   PeerService      requests of other members             StateRepair      checks and replaces the state
+//   NodeMonitor      health checks and metrics             ReadyGate        when clients are served
+//   Standby          follows another cluster               LeaseKeeper      when leases end
 //
 // [loop]
 #pragma once
@@ -17,6 +23,10 @@
 #include "server/bootstrap.h"
 #include "server/disk/directory_monitor.h"
 #include "server/leases/lease_keeper.h"
+#include "server/member/member_env.h"
+#include "server/member/member_status.h"
+#include "server/member/raft_storage.h"
+#include "server/member/replication.h"
 #include "server/node_monitor.h"
 #include "server/peer_service.h"
 #include "server/ready_gate.h"
@@ -37,14 +47,14 @@ class Server final : public Node {
   // ---- Node
   void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
                plugin::StreamReader** out) noexcept override {
-    if (replica_.status.is_joining()) bootstrap_.on_call_while_joining(info);
+    if (status_.is_joining()) bootstrap_.on_call_while_joining(info);
     context_.dispatcher().on_call(info, writer, out);
   }
   void begin() override;
   void drain(Task done) override;
   plugin::Status close() override;
-  uint64_t member_id() const override { return replica_.state.membership.self; }
-  uint64_t cluster_id() const override { return replica_.state.membership.cluster_id; }
+  uint64_t member_id() const override { return state_.membership.self; }
+  uint64_t cluster_id() const override { return state_.membership.cluster_id; }
   telemetry::Monitor& monitor() override { return monitor_; }
   void set_limits(CallerLimits limits) override {
     context_.quotas().set_quotas(std::exchange(limits.quotas, {}));
@@ -52,7 +62,13 @@ class Server final : public Node {
   }
 
   // ---- For tests and the simulator
-  Replica& replica() { return replica_; }
+  MemberEnv& env() { return env_; }
+  const MemberStatus& status() const { return status_; }
+  ReplicatedState& state() { return state_; }
+  RaftStorage& storage() { return storage_; }
+  Replication& replication() { return replication_; }
+  watch::Hub& hub() { return *hub_; }
+  Snapshots& snapshots() { return *repair_.snapshots(); }
   ServiceContext& context() { return context_; }
   SelfCheck& self_check() { return repair_.self_check(); }
 
@@ -60,9 +76,11 @@ class Server final : public Node {
   // ---- lifecycle.cc
   plugin::Status finish_open();
   void assemble();
+  Compactor::Hooks compactor_hooks();
   void transfer_leadership();
   void finish_locks();
   void end_calls(uint64_t deadline_ns);
+  void finish_log(uint64_t deadline_ns, Task done);
 
   // ---- assembly.cc
   void assemble_pipeline();
@@ -85,23 +103,29 @@ class Server final : public Node {
   void fatal(const std::string& why);
 
   NodeEvents events_;
-  Replica replica_;
+  MemberEnv env_;
+  MemberStatus status_;
+  ReplaceableState state_{env_.options};
+  RaftStorage storage_;
+  Replication replication_;
+  Late<watch::Hub> hub_;
   ServiceContext context_;
   Bootstrap bootstrap_;
   StateRepair repair_;
   ReadyGate gate_;
   std::unique_ptr<LeaseKeeper> leases_;
   PeerService peer_service_;
-  NodeMonitor monitor_{replica_, context_, repair_};
-  Standby standby_{{replica_.env, replica_.state, replica_.replication.reads, replica_.replication.proposals,
-                    replica_.replication.apply_queue, replica_.hub},
+  NodeMonitor monitor_{{env_, status_, state_, storage_.raft, storage_.wal, replication_.appender,
+                        replication_.member_health, replication_.proposals, replication_.cluster, hub_},
+                       context_,
+                       repair_};
+  Standby standby_{{env_, state_, replication_.reads, replication_.proposals, replication_.apply_queue, hub_},
                    context_,
                    [this] { leases_->take_over(); }};
-  DirectoryMonitor directory_monitor_{replica_.env.runtime, [this](const std::string& error) {
-                                        replica_.replication.appender->set_directory_error(error);
-                                      }};
+  DirectoryMonitor directory_monitor_{
+      env_.runtime, [this](const std::string& error) { replication_.appender->set_directory_error(error); }};
   std::unique_ptr<Compactor> compactor_;
-  const uint64_t started_ns_ = replica_.env.now_ns();
+  const uint64_t started_ns_ = env_.now_ns();
   TimerId housekeeping_timer_ = 0;
   TimerId drain_timer_ = 0;
   Task drained_;

@@ -87,7 +87,7 @@ TEST_F(Audit, AProxiedCallNamesItsClientAndTheMemberThatItCalled) {
   const size_t leader = member, full = a_follower();
   fill_disk(full);
   const std::string source =
-      R"("remote":"virtual","via":")" + api::to_hex(replica(full).state.membership.self);
+      R"("remote":"virtual","via":")" + api::to_hex(replica(full).state().membership.self);
   member = full;
   const std::string token = login("root");
   EXPECT_PRED2(has, rig.member(leader).auth->records.back(), source);

@@ -31,7 +31,7 @@ TEST_F(AuthTest, AStaleFollowerServesNoReadOrWriteThatWasRevoked) {
     link.bytes_per_second = 500;
     member = leader;
     revoke("user", "a");
-    ASSERT_LT(replica(follower).state.auth.revision(), replica(leader).state.auth.revision());
+    ASSERT_LT(replica(follower).state().auth.revision(), replica(leader).state().auth.revision());
     member = follower;
     EXPECT_EQ(writes ? put(user, "a") : get(user, "a"), kDenied);
     link.bytes_per_second = 0;
@@ -47,10 +47,10 @@ TEST_F(AuthTest, ADeleteThatIsAppliedInSlicesIsAuthorizedAgain) {
   const size_t follower = a_follower();
   delay(follower);
   revoke("user", "a", "b");
-  ASSERT_LT(replica(follower).state.auth.revision(), replica(member).state.auth.revision());
+  ASSERT_LT(replica(follower).state().auth.revision(), replica(member).state().auth.revision());
   member = follower;
   EXPECT_EQ(as(user, Id::kKVDeleteRange, api::DeleteRangeRequest{.key = "a", .range_end = "b"}), kDenied);
-  EXPECT_TRUE(replica(follower).state.store().get("a0"));
+  EXPECT_TRUE(replica(follower).state().store().get("a0"));
 }
 
 TEST_F(AuthTest, ATokenEndsWithDisuseAPasswordChangeItsUserOrDisabling) {
@@ -138,16 +138,16 @@ TEST_F(AuthTest, ACandidateThatLosesItsPermissionLeavesNoKey) {
   campaign->send(api::CampaignRequest{.name = "e", .lease = 2});
   campaign->half_close();
   rig.time.run_for(kSecond);
-  ASSERT_TRUE(replica(0).state.store().get("e/2"));
+  ASSERT_TRUE(replica(0).state().store().get("e/2"));
   revoke("user", "e/", "e0");
-  ASSERT_TRUE(wait([&] { return campaign->ended && !replica(0).state.store().get("e/2"); }));
+  ASSERT_TRUE(wait([&] { return campaign->ended && !replica(0).state().store().get("e/2"); }));
   EXPECT_EQ(campaign->text, kDenied);
 }
 
 TEST_F(AuthTest, LeasesExpireWhileAuthenticationIsEnabled) {
   start_secured();
   lease_with_key(1, "a", 2);
-  EXPECT_TRUE(wait([&] { return !replica(0).state.lessor.exists(1); }));
+  EXPECT_TRUE(wait([&] { return !replica(0).state().lessor.exists(1); }));
 }
 
 TEST_F(AuthTest, AProxiedCallKeepsItsCaller) {
@@ -192,10 +192,10 @@ TEST_F(AuthTest, ANewRoleWithADeletedRolesNameIsNotGrantedAfterARestart) {
   ASSERT_EQ(as(root, Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "user"}), "");
   grant("user", Type::kRead, "a");
   rig.time.run_for(30 * kSecond);  // the restart must read the records, not replay the log
-  const uint64_t revision = replica(0).state.auth.revision();
+  const uint64_t revision = replica(0).state().auth.revision();
   rig.kill(0);
   ASSERT_TRUE(rig.start(0).ok());
-  ASSERT_EQ(replica(0).state.auth.revision(), revision);
+  ASSERT_EQ(replica(0).state().auth.revision(), revision);
   ASSERT_TRUE(rig.run_until_ready());
   rig.client().disconnect(rig.member(0).client_url);
   EXPECT_EQ(get(login("user"), "a"), kDenied);
@@ -207,7 +207,7 @@ TEST_F(AuthTest, AMemberThatCrashedBeforeItSyncedTheEnablingServesNoAnonymousCli
   rig.kill(2);
   rig.power_cut(0, PowerCut::keep_none());
   ASSERT_TRUE(rig.start(0).ok());
-  ASSERT_FALSE(replica(0).state.auth.enabled()) << "the engine is behind the log";
+  ASSERT_FALSE(replica(0).state().auth.enabled()) << "the engine is behind the log";
   ASSERT_TRUE(wait([&] { return rig.member(0).serving; }, 20 * kSecond));
   (void)get("", "a");  // on the connection to the earlier process
   EXPECT_NE(as("", Id::kKVRange, api::RangeRequest{.key = "a", .serializable = true}), "");
@@ -218,7 +218,7 @@ TEST_F(AuthTest, AMemberThatCrashedBeforeItSyncedTheEnablingServesNoAnonymousCli
 TEST_F(AuthTest, ChangesWaitUntilEveryMemberIsUpgraded) {
   const auto start_as_release = [&] {
     ASSERT_TRUE(rig.start(2).ok());
-    replica(2).env.newest_protocol = 1;
+    replica(2).env().newest_protocol = 1;
   };
   const auto add_role = [&] { return as("", Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "role"}); };
   ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok() && rig.run_until_ready());
@@ -245,7 +245,7 @@ TEST_F(AuthTest, ChangesDoNotWaitForAMemberThatHasNeverRun) {
   EXPECT_EQ(as("", Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "role"}), "");
   rig.time.run_for(kSecond);
   ASSERT_TRUE(rig.start(2).ok());
-  replica(2).env.newest_protocol = 1;
+  replica(2).env().newest_protocol = 1;
   EXPECT_FALSE(rig.run_until_ready()) << "an older release would skip the entry";
 }
 
@@ -279,7 +279,8 @@ TEST_F(AuthTest, AnExternalUserHasTheRolesOfItsGroupsAndNoOthers) {
 
 TEST_F(AuthTest, APluginsTokenIsRefusedAfterAChangeOfUsersOrRoles) {
   start_secured();
-  rig.member(0).auth->tokens["signed"] = {.name = "root", .auth_revision = replica(0).state.auth.revision()};
+  rig.member(0).auth->tokens["signed"] = {.name = "root",
+                                          .auth_revision = replica(0).state().auth.revision()};
   EXPECT_EQ(put("Bearer signed", "a"), "");
   EXPECT_EQ(as("signed", Id::kKVRangeStream, api::RangeRequest{.key = "a"}), "");
   EXPECT_EQ(put("forged", "a"), kBadToken);
@@ -339,7 +340,7 @@ TEST_F(AuthTest, APluginSeesTheKeysOfALeaseAndOfASnapshot) {
       lease_with_key(++lease, "frozen");
       member = called;
       EXPECT_EQ(as(bob, method, api::LeaseRevokeRequest{.ID = lease}), kDenied) << "both have only an ID";
-      EXPECT_TRUE(replica(rig.leader()).state.store().get("frozen"));
+      EXPECT_TRUE(replica(rig.leader()).state().store().get("frozen"));
       rig.time.run_for(kSecond);
     }
   }

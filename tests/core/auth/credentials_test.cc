@@ -91,8 +91,9 @@ TEST_F(Tokens, ATokenThatExpiredWhileAMemberWasAwayDoesNotWorkThere) {
     } else {
       rig.member(away).machine->resume();
     }
-    ASSERT_TRUE(wait(
-        [&] { return replica(away).state.store().applied() == replica(member).state.store().applied(); }));
+    ASSERT_TRUE(wait([&] {
+      return replica(away).state().store().applied() == replica(member).state().store().applied();
+    }));
     member = away;
     EXPECT_EQ(get(token, "a"), kBadToken) << restarts;
     EXPECT_EQ(get(login("root"), "a"), "") << restarts;
@@ -101,7 +102,7 @@ TEST_F(Tokens, ATokenThatExpiredWhileAMemberWasAwayDoesNotWorkThere) {
 
 // After a restore the auth revision is lower, and then takes the same values again.
 TEST_F(Tokens, APluginsTokenFromAnotherHistoryIsRefused) {
-  const auth::AuthStore& store = replica(member).state.auth;
+  const auth::AuthStore& store = replica(member).state().auth;
   const uint64_t password = store.find_user("root")->password_id;
   auto& tokens = rig.member(member).auth->tokens;
   tokens["current"] = {.name = "root", .auth_revision = store.revision(), .password_id = password};
@@ -117,7 +118,7 @@ TEST_F(Tokens, ALaggingFollowerAcceptsAPluginsTokenOfTheNewestRevision) {
   delay(follower);
   add_user("new");
   rig.member(follower).auth->tokens["signed"] = {.name = "root",
-                                                 .auth_revision = replica(member).state.auth.revision()};
+                                                 .auth_revision = replica(member).state().auth.revision()};
   member = follower;
   EXPECT_EQ(put("signed", "a"), "");
 }
@@ -224,9 +225,11 @@ TEST_F(Logins, AClientWithAnOldPasswordLocksNobodyOut) {
 TEST_F(Logins, AnImportedUserWithAVeryLongNameIsThatUser) {
   const std::string name(2 * auth::kMaxNameBytes, 'n');
   std::string_view role = "root";
-  const std::string record = wire::encode_to_string(api::User{
-      .name = name, .password = replica(0).state.auth.find_user("app")->password_hash, .roles = {&role, 1}});
-  for (size_t i = 0; i < 3; ++i) ASSERT_TRUE(replica(i).state.auth.restore("auth/user/" + name, record));
+  const std::string record =
+      wire::encode_to_string(api::User{.name = name,
+                                       .password = replica(0).state().auth.find_user("app")->password_hash,
+                                       .roles = {&role, 1}});
+  for (size_t i = 0; i < 3; ++i) ASSERT_TRUE(replica(i).state().auth.restore("auth/user/" + name, record));
   ASSERT_EQ(try_login(name, password_of("app")), "");
   EXPECT_EQ(put(token(), "a"), "");
 }

@@ -17,14 +17,14 @@ class Forwarding : public AuthTest {
     follower = a_follower();
   }
   std::string remove_third(const std::string& token) {
-    const uint64_t id = replica((leader + 2) % 3).state.membership.self;
+    const uint64_t id = replica((leader + 2) % 3).state().membership.self;
     return as(token, Id::kClusterMemberRemove, api::MemberRemoveRequest{.ID = id});
   }
   std::string add_learner(const std::string& token) {
     std::string_view url = "http://other:2380";
     return as(token, Id::kClusterMemberAdd, api::MemberAddRequest{.peerURLs = {&url, 1}, .isLearner = true});
   }
-  size_t members() { return replica(leader).state.membership.members().size(); }
+  size_t members() { return replica(leader).state().membership.members().size(); }
 
   std::string admin;
   size_t leader = 0, follower = 0;
@@ -65,10 +65,10 @@ TEST_F(Forwarding, ALaggingFollowerWritesNothingForATokenOfAnOldPassword) {
   change_password("admin");
   member = follower;
   EXPECT_EQ(put(admin, "a"), kBadToken);
-  EXPECT_FALSE(replica(leader).state.store().get("a"));
+  EXPECT_FALSE(replica(leader).state().store().get("a"));
   rig.time.run_for(3 * kSecond);
   for (size_t i = 0; i < 3; ++i)
-    EXPECT_EQ(replica(i).state.store().state_hash(), replica(leader).state.store().state_hash());
+    EXPECT_EQ(replica(i).state().store().state_hash(), replica(leader).state().store().state_hash());
 }
 
 // Both followers admit the write before they know that the change is committed. One then leads, one forwards.
@@ -78,7 +78,7 @@ TEST_F(Forwarding, ANewLeaderWritesNothingForATokenOfAnOldPassword) {
   rig.kill(leader);
   std::vector<CallRef> puts;
   for (const size_t i : {(leader + 1) % 3, (leader + 2) % 3}) {
-    ASSERT_LT(replica(i).state.store().applied(), replica(follower).storage.raft->log().last().index);
+    ASSERT_LT(replica(i).state().store().applied(), replica(follower).storage().raft->log().last().index);
     member = i;
     puts.push_back(open(admin, Id::kKVPut));
     puts.back()->write(wire::encode_to_buffer(api::PutRequest{.key = "a", .value = "v"}));
@@ -87,14 +87,14 @@ TEST_F(Forwarding, ANewLeaderWritesNothingForATokenOfAnOldPassword) {
   ASSERT_TRUE(wait([&] { return puts[0]->ended && puts[1]->ended; }));
   for (const CallRef& call : puts) EXPECT_FALSE(call->ok());
   ASSERT_EQ(put(login("root"), "b"), "");
-  EXPECT_FALSE(replica(member).state.store().get("a"));
+  EXPECT_FALSE(replica(member).state().store().get("a"));
 }
 
 TEST_F(Forwarding, ADeposedLeaderJudgesNoChangeOfMembersByItsOwnUsers) {
   rig.member(leader).machine->pause();
   const size_t third = (leader + 2) % 3;
   ASSERT_TRUE(wait([&] {
-    return replica(follower).storage.raft->is_leader() || replica(third).storage.raft->is_leader();
+    return replica(follower).storage().raft->is_leader() || replica(third).storage().raft->is_leader();
   }));
   member = follower;
   change_password("admin");
@@ -121,7 +121,7 @@ TEST_F(Forwarding, AFollowerRaisesItsOwnQuotaAlarm) {
   member = follower;
   EXPECT_TRUE(
       has(as(root, Id::kKVPut, api::PutRequest{.key = "c", .value = std::string(9'000, 'x')}), "space"));
-  EXPECT_TRUE(wait([&] { return replica(leader).state.alarms.active(api::AlarmType::kNoSpace); }));
+  EXPECT_TRUE(wait([&] { return replica(leader).state().alarms.active(api::AlarmType::kNoSpace); }));
 }
 
 TEST_F(Forwarding, ALaggingFollowerNamesNoKeysOfANewLease) {
@@ -152,7 +152,7 @@ TEST_F(Forwarding, ABackupIsCurrentOrFails) {
   ASSERT_EQ(put(root, "a"), "");
   EXPECT_EQ(save(root), "");
   EXPECT_PRED2(has, rig.logs(),
-               "sent a snapshot of revision " + std::to_string(replica(leader).state.store().revision()));
+               "sent a snapshot of revision " + std::to_string(replica(leader).state().store().revision()));
 
   fill_disk(follower);
   EXPECT_PRED2(has, save(root), "save from another member");
@@ -160,7 +160,7 @@ TEST_F(Forwarding, ABackupIsCurrentOrFails) {
 
   rig.kill(leader);
   rig.kill((leader + 2) % 3);
-  ASSERT_TRUE(wait([&] { return !replica(follower).storage.raft->leader(); }));
+  ASSERT_TRUE(wait([&] { return !replica(follower).storage().raft->leader(); }));
   EXPECT_EQ(save(root), "");
   EXPECT_PRED2(has, rig.logs(), "saving a snapshot without a leader");
 }
@@ -188,7 +188,7 @@ TEST_F(Forwarding, AProxiedStreamAtARecoveredMemberEndsWithItsPermission) {
   ASSERT_TRUE(wait([&] { return !stream->messages.empty(); }));
   rig.member(follower).files->set_part_quota("", 0);
   rig.time.run_for(8 * kSecond);
-  ASSERT_FALSE(stream->ended || replica(follower).replication.member_health->must_proxy()) << stream->text;
+  ASSERT_FALSE(stream->ended || replica(follower).replication().member_health->must_proxy()) << stream->text;
   set_root_role("admin", false);
   ASSERT_TRUE(wait([&] { return stream->ended; }, 60 * kSecond));
   EXPECT_EQ(stream->text, kDenied);

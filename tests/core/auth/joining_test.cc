@@ -18,7 +18,7 @@ class Joining : public AuthTest {
     rig.time.run_for(6 * kSecond);
     ASSERT_TRUE(rig.member(member).serving);
   }
-  bool has_data() { return static_cast<bool>(replica(3).state.store().applied()); }
+  bool has_data() { return static_cast<bool>(replica(3).state().store().applied()); }
   void expect_alive() {
     std::string error = "no response";
     rig.member(3).node->monitor().probe(telemetry::Probe::kSerializableRead,
@@ -82,7 +82,7 @@ TEST_F(Joining, StreamsOfAUserOutlastAChangeOfLeader) {
     member = rig.leader();
     const size_t next = a_follower();
     const CallRef move = open(root, Id::kMaintenanceMoveLeader);
-    move->send(api::MoveLeaderRequest{.targetID = replica(next).state.membership.self});
+    move->send(api::MoveLeaderRequest{.targetID = replica(next).state().membership.self});
     move->half_close();
     member = 3;
     for (int i = 0; i < 30; ++i) {

@@ -48,9 +48,9 @@ TEST_F(AuthTest, EnablingAuthenticationRemovesTheKeyOfAnAnonymousWaiter) {
   waiter->half_close();
   add_user("root");
   set_root_role("root", true);
-  ASSERT_TRUE(replica(member).state.store().get("m/2"));
+  ASSERT_TRUE(replica(member).state().store().get("m/2"));
   ASSERT_EQ(as("", Id::kAuthEnable, api::AuthEnableRequest()), "");
-  EXPECT_TRUE(wait([&] { return waiter->ended && !replica(member).state.store().get("m/2"); }));
+  EXPECT_TRUE(wait([&] { return waiter->ended && !replica(member).state().store().get("m/2"); }));
 }
 
 }  // namespace

@@ -172,7 +172,7 @@ TEST_F(Advisory, Cve2023_32082_TimeToLiveDoesNotNameUnreadableKeys) {
 // Also GHSA-528j-9r78-wffx.
 TEST_F(Advisory, Cve2021_28235_PasswordsAndTokensReachNoLog) {
   rig.member(0).auth->keeps_records = true;
-  const Index before = replica(0).storage.raft->log().last().index;
+  const Index before = replica(0).storage().raft->log().last().index;
   add_user("another");
   const std::string another = login("another");
   EXPECT_EQ(try_login("canary-as-name", "canary-wrong"), kBadLogin);
@@ -182,7 +182,7 @@ TEST_F(Advisory, Cve2021_28235_PasswordsAndTokensReachNoLog) {
   EXPECT_EQ(get(user, "a"), kBadToken);
   std::string all = rig.logs();
   for (const std::string& record : rig.member(0).auth->records) all += record;
-  const raft::RaftLog& log = replica(0).storage.raft->log();
+  const raft::RaftLog& log = replica(0).storage().raft->log();
   ASSERT_LE(log.base().index, before);
   for (Index i = before + 1; i <= log.last().index; i = i + 1)
     all.append(log.at(i).data.chars(), log.at(i).data.size());

@@ -47,7 +47,7 @@ TEST_F(Recheck, ARevokedTokenEndsItsStreamsAndNoOthers) {
   EXPECT_EQ(lock->text, kBadToken);
   EXPECT_EQ(renewals->text, kBadToken);
   rig.time.run_for(100 * kSecond);
-  EXPECT_FALSE(replica(0).state.store().get("lock/2"));
+  EXPECT_FALSE(replica(0).state().store().get("lock/2"));
   EXPECT_FALSE(other->ended || plain->ended);
   backend().tokens["bob"].groups = {"fewer"};
   rig.time.run_for(11 * kSecond);

@@ -59,7 +59,8 @@ TEST_F(RootSetup, SurvivesAPowerCutAfterEachStep) {
   give_password_to_all();
   for (uint64_t revision = 1; revision <= 4; ++revision) {
     rig.start_all();
-    ASSERT_TRUE(wait([&] { return replica(revision % 3).state.auth.revision() >= revision; }, 30 * kSecond));
+    ASSERT_TRUE(
+        wait([&] { return replica(revision % 3).state().auth.revision() >= revision; }, 30 * kSecond));
     for (size_t i = 0; i < 3; ++i) {
       ASSERT_FALSE(rig.member(i).ready);
       rig.power_cut(i, PowerCut::keep_none());
@@ -86,7 +87,7 @@ TEST_F(RootSetup, AnExistingClusterStaysOpenAndSaysSo) {
   EXPECT_EQ(put("", "key"), "");
   EXPECT_TRUE(reports_unused_password(1));
   EXPECT_PRED2(has, rig.logs(), kOpen);
-  EXPECT_EQ(replica(1).state.auth.revision(), 1u);
+  EXPECT_EQ(replica(1).state().auth.revision(), 1u);
 }
 
 TEST_F(RootSetup, ALateFounderDoesNotChangeAClusterWithData) {
@@ -98,7 +99,7 @@ TEST_F(RootSetup, ALateFounderDoesNotChangeAClusterWithData) {
   ASSERT_TRUE(rig.run_until_ready());
   member = 2;
   EXPECT_EQ(get("", "key"), "");
-  EXPECT_EQ(replica(2).state.auth.revision(), 1u);
+  EXPECT_EQ(replica(2).state().auth.revision(), 1u);
   EXPECT_TRUE(reports_unused_password(2));
 }
 
@@ -126,7 +127,7 @@ TEST_F(RootSetup, AJoiningMemberChangesNothing) {
   give_password(3);
   ASSERT_TRUE(rig.start(3).ok());
   ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
-  EXPECT_EQ(replica(3).state.auth.revision(), 1u);
+  EXPECT_EQ(replica(3).state().auth.revision(), 1u);
   EXPECT_TRUE(reports_unused_password(3));
 }
 

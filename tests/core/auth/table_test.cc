@@ -141,15 +141,15 @@ class Table : public AuthTest, public testing::WithParamInterface<Door> {
     } else {
       return;
     }
-    ASSERT_LT(replica(door).state.store().applied(), replica(leader).state.store().applied());
+    ASSERT_LT(replica(door).state().store().applied(), replica(leader).state().store().applied());
   }
 
   // Whatever a call can change.
   auto state() {
-    const server::Replica& r = replica(leader);
-    return std::tuple(r.state.store().revision(), r.state.store().compacted(), r.state.lessor.size(),
-                      r.state.auth.generation(), r.state.membership.members().size(),
-                      r.state.alarms.get(api::AlarmType::kNone).size(), r.env.metrics->renewed_leases);
+    server::Server& r = replica(leader);
+    return std::tuple(r.state().store().revision(), r.state().store().compacted(), r.state().lessor.size(),
+                      r.state().auth.generation(), r.state().membership.members().size(),
+                      r.state().alarms.get(api::AlarmType::kNone).size(), r.env().metrics->renewed_leases);
   }
 
   // What the member refuses for every caller.
@@ -209,7 +209,7 @@ TEST_P(Table, EveryMethodAgainstEveryCaller) {
     if (method.id != Id::kAuthDisable) check(method, {"root"});
   }
   ASSERT_EQ(rig.leader(), leader);
-  ASSERT_EQ(replica(door).replication.member_health->must_proxy(), is_full());
+  ASSERT_EQ(replica(door).replication().member_health->must_proxy(), is_full());
   member = GetParam() == Door::kLearner ? leader : door;
   EXPECT_EQ(as(root, Id::kAuthDisable, api::AuthDisableRequest()), "");
   member = door;

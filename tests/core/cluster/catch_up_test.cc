@@ -36,7 +36,7 @@ class CatchUpTest : public RigTest {
     rig.member(learner).options.cache_bytes = 64 << 10;
     ASSERT_TRUE(rig.start(learner).ok());
     ASSERT_TRUE(
-        runs_until([&] { return rig.member(learner).joined() && server(learner).snapshots->fetching(); }));
+        runs_until([&] { return rig.member(learner).joined() && server(learner).snapshots().fetching(); }));
     rig.time.run_for(kSecond / 2);
     ASSERT_EQ(snapshots(), 0u) << "the rate is not kept";
     rig.member(learner).machine->pause();
@@ -52,17 +52,18 @@ class CatchUpTest : public RigTest {
   }
   void expect_caught_up() {
     rig.member(learner).machine->resume();
-    const Index applied = server(leader).state.store().applied();
-    ASSERT_TRUE(runs_until([&] { return server(learner).state.store().applied() >= applied; }, 60 * kSecond))
+    const Index applied = server(leader).state().store().applied();
+    ASSERT_TRUE(
+        runs_until([&] { return server(learner).state().store().applied() >= applied; }, 60 * kSecond))
         << rig.logs();
     rig.time.run_for(kSecond);
-    EXPECT_EQ(server(learner).state.store().state_hash(), server(leader).state.store().state_hash());
+    EXPECT_EQ(server(learner).state().store().state_hash(), server(leader).state().store().state_hash());
     expect_freed(kSecond);
   }
   void expect_freed(uint64_t within_ns) {
     EXPECT_TRUE(runs_until([&] { return retained().empty(); }, within_ns)) << rig.logs();
   }
-  uint64_t snapshots() { return server(learner).env.metrics->installed_snapshots; }
+  uint64_t snapshots() { return server(learner).env().metrics->installed_snapshots; }
   std::vector<std::string> retained() {
     std::vector<std::string> names = rig.member(leader).files->names(kWal);
     std::erase_if(names, [](const std::string& name) { return !name.starts_with("retained-"); });
@@ -102,7 +103,7 @@ TEST_F(CatchUpTest, TheLogGoesWithTheMember) {
 TEST_F(CatchUpTest, TheLogGoesWithTheLeadership) {
   ASSERT_NO_FATAL_FAILURE(fall_behind());
   const api::MoveLeaderRequest request{.targetID =
-                                           server(leader).replication.member_health->successor().value};
+                                           server(leader).replication().member_health->successor().value};
   (void)ask<api::MoveLeaderResponse>(leader, "/etcdserverpb.Maintenance/MoveLeader", request);
   ASSERT_EQ(last_code, api::GrpcCode::kOk) << last_text;
   expect_freed(kSecond);
@@ -121,7 +122,7 @@ TEST_F(CatchUpTest, TheLogGoesWhenTheMemberStallsAfterItsSnapshot) {
   // The leader learns of the installation and has read nothing yet.
   rig.member(leader).machine->hold(Lane::kRead);
   rig.member(learner).machine->resume();
-  const raft::Progress& progress = server(leader).storage.raft->as_leader()->members.at(MemberId(added));
+  const raft::Progress& progress = server(leader).storage().raft->as_leader()->members.at(MemberId(added));
   ASSERT_TRUE(runs_until([&] { return progress.reading; })) << rig.logs();
   rig.kill(learner);
   rig.member(leader).machine->release(Lane::kRead);
@@ -137,7 +138,7 @@ TEST_F(CatchUpTest, TheLogIsLimitedByTheSizeOfTheData) {
   size_t most = 0;
   for (int i = 0; i < 10; ++i) {
     write(10);
-    const api::CompactionRequest compact{.revision = server(leader).state.store().revision()};
+    const api::CompactionRequest compact{.revision = server(leader).state().store().revision()};
     (void)ask<api::CompactionResponse>(leader, "/etcdserverpb.KV/Compact", compact);
     rig.time.run_for(kSecond);
     most = std::max(most, retained().size());
@@ -186,8 +187,8 @@ TEST_F(CatchUpWithOneVoterTest, TheLeaderWaitsForALearnerThatAppliesSlowly) {
   ASSERT_TRUE(runs_until([&] { return snapshots() == 1; })) << rig.logs();
   rig.member(learner).machine->hold(Lane::kRead);
   rig.time.run_for(10 * kSecond);
-  EXPECT_GT(server(learner).storage.raft->log().bytes(), 32 * kMiB);
-  EXPECT_LT(server(learner).storage.raft->log().bytes(), 45 * kMiB) << "of 52";
+  EXPECT_GT(server(learner).storage().raft->log().bytes(), 32 * kMiB);
+  EXPECT_LT(server(learner).storage().raft->log().bytes(), 45 * kMiB) << "of 52";
   rig.member(learner).machine->release(Lane::kRead);
   expect_caught_up();
   EXPECT_EQ(snapshots(), 1u);

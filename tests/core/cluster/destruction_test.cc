@@ -162,7 +162,7 @@ TEST_P(Destruction, DuringAJoin) {
 TEST_P(Destruction, DuringASnapshot) {
   ASSERT_NO_FATAL_FAILURE(start_member(false, 100'000));
   member = 3;
-  ASSERT_TRUE(wait([&] { return rig.member(member).joined() && replica(member).snapshots->fetching(); }));
+  ASSERT_TRUE(wait([&] { return rig.member(member).joined() && replica(member).snapshots().fetching(); }));
   begin(1, Id::kKVRange, list);
   rig.time.run_for(kSecond);
   ASSERT_EQ(context().metrics().installed_snapshots, 0u);

@@ -23,8 +23,8 @@ class NoRoomTest : public RigTest {
     high = (leader + 2) % rig.size();
     if (id(high) < id(low)) std::swap(low, high);
   }
-  MemberId id(size_t i) { return server(i).storage.raft->id(); }
-  bool is_full(size_t i) { return server(i).replication.member_health->is_out_of_space(); }
+  MemberId id(size_t i) { return server(i).storage().raft->id(); }
+  bool is_full(size_t i) { return server(i).replication().member_health->is_out_of_space(); }
 
   // Takes the room from their disks, and writes until they have noticed.
   void fill(const std::vector<size_t>& members, const char* part) {
@@ -67,8 +67,8 @@ TEST_F(NoRoomTest, TheLeadGoesToWhoHasRoomAndStaysThere) {
 // The leader may not have heard yet that it is full.
 TEST_F(NoRoomTest, AFullMemberDoesNotTakeTheLead) {
   fill({low}, kEngine);
-  ASSERT_TRUE(server(leader).storage.raft->transfer_leadership(id(low)));
-  server(leader).replication.scheduler->schedule();
+  ASSERT_TRUE(server(leader).storage().raft->transfer_leadership(id(low)));
+  server(leader).replication().scheduler->schedule();
   EXPECT_FALSE(runs_until([&] { return rig.leader() != leader; }, 2 * kSecond)) << rig.logs();
   EXPECT_TRUE(put(high, "key", "after")) << last_text;
 }
@@ -113,8 +113,8 @@ TEST_F(NoRoomTest, TheLeadersOwnLimitsDoNotApplyToAProxiedRequest) {
   }
   start_all();
   if (rig.leader() == low) {
-    ASSERT_TRUE(server(low).storage.raft->transfer_leadership(id(leader)));
-    server(low).replication.scheduler->schedule();
+    ASSERT_TRUE(server(low).storage().raft->transfer_leadership(id(leader)));
+    server(low).replication().scheduler->schedule();
     ASSERT_TRUE(runs_until([&] { return rig.leader() == leader; }));
   }
   ASSERT_TRUE(put(low, "key", "connected")) << last_text;
@@ -175,10 +175,10 @@ TEST_F(NoRoomTest, WhereNobodyHasRoomOneLeadsOn) {
   rig.time.run_for(5 * kSecond);
   const size_t leads = rig.leader();
   ASSERT_LT(leads, rig.size()) << rig.logs();
-  const Term term = server(leads).storage.raft->term();
+  const Term term = server(leads).storage().raft->term();
   for (int i = 0; i < 80; ++i) {
     ASSERT_EQ(get(i % rig.size(), "key"), "before") << last_text << "\n" << rig.logs();
-    ASSERT_EQ(server(leads).storage.raft->term(), term) << rig.logs();
+    ASSERT_EQ(server(leads).storage().raft->term(), term) << rig.logs();
     rig.time.run_for(kSecond / 2);
   }
   EXPECT_FALSE(put(leads, "key", "after"));
@@ -212,11 +212,12 @@ TEST_F(NoRoomTest, TheLeaderIsAskedWhileASnapshotIsOnItsWay) {
   ASSERT_TRUE(runs_until([&] { return rig.member(fresh).joined(); })) << rig.logs();
   rig.time.run_for(kSecond);
   for (int i = 0; i < 3; ++i) {
-    ASSERT_LT(server(fresh).state.store().applied(), server(leader).state.store().applied()) << "too late";
+    ASSERT_LT(server(fresh).state().store().applied(), server(leader).state().store().applied())
+        << "too late";
     ASSERT_TRUE(put(fresh, "key", std::to_string(i))) << last_text << rig.logs();
     ASSERT_EQ(get(fresh, "key"), std::to_string(i)) << last_text;
   }
-  ASSERT_LT(server(fresh).state.store().applied(), server(leader).state.store().applied())
+  ASSERT_LT(server(fresh).state().store().applied(), server(leader).state().store().applied())
       << "nothing was asked";
 }
 
@@ -232,7 +233,7 @@ class NoRoomForASnapshotTest : public NoRoomTest {
     leave_room();
     ASSERT_TRUE(rig.start(fresh).ok());
     ASSERT_TRUE(runs_until([&] {
-      return rig.member(fresh).joined() && server(fresh).replication.member_health->lacks_snapshot_space();
+      return rig.member(fresh).joined() && server(fresh).replication().member_health->lacks_snapshot_space();
     })) << rig.logs();
   }
   // For some of it. What failed before and was deleted still counts, since no directory was synced.
@@ -247,7 +248,9 @@ class NoRoomForASnapshotTest : public NoRoomTest {
     }
     return is_there();
   }
-  bool is_there() { return server(fresh).state.store().applied() == server(leader).state.store().applied(); }
+  bool is_there() {
+    return server(fresh).state().store().applied() == server(leader).state().store().applied();
+  }
 
   size_t fresh = 0;
 };

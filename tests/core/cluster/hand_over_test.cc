@@ -106,10 +106,11 @@ TEST_F(HandOverTest, LeasesAreKeptAliveThroughAFollowerWhoseLogHangs) {
 
 // It has just found out, and the leader does not know.
 TEST_F(HandOverTest, WhoDoesNotTrustItsStateDoesNotTakeTheLead) {
-  server(other).storage.raft->rebuild();
-  ASSERT_TRUE(server(old_leader)
-                  .replication.cluster->transfer(server(other).storage.raft->id(), rig.time.now() + kSecond,
-                                                 [](bool) {}));
+  server(other).storage().raft->rebuild();
+  ASSERT_TRUE(
+      server(old_leader)
+          .replication()
+          .cluster->transfer(server(other).storage().raft->id(), rig.time.now() + kSecond, [](bool) {}));
   rig.time.run_for(kSecond / 2);
   EXPECT_EQ(rig.leader(), old_leader);
 }

@@ -127,16 +127,16 @@ class Losses {
   bool runs_until(const std::function<bool()>& condition) {
     return rig_.time.run_until(condition, 20'000 * kMillisecond);
   }
-  server::Replica& server(size_t i) { return static_cast<server::Server&>(*rig_.member(i).node).replica(); }
+  server::Server& server(size_t i) { return static_cast<server::Server&>(*rig_.member(i).node); }
   // All follow one leader, have what it has, and are connected to each other.
   bool is_whole() {
     const size_t leader = rig_.leader();
     if (leader == rig_.size()) return false;
     for (size_t i = 0; i < rig_.size(); ++i) {
-      const raft::RaftCore& raft = *server(i).storage.raft;
-      if (raft.leader() != server(leader).storage.raft->id()) return false;
-      if (raft.applied_index() < server(leader).storage.raft->commit_index()) return false;
-      if (server(i).replication.cluster->connected_voters(rig_.member(i).machine->now()) != rig_.size())
+      const raft::RaftCore& raft = *server(i).storage().raft;
+      if (raft.leader() != server(leader).storage().raft->id()) return false;
+      if (raft.applied_index() < server(leader).storage().raft->commit_index()) return false;
+      if (server(i).replication().cluster->connected_voters(rig_.member(i).machine->now()) != rig_.size())
         return false;
     }
     return true;

@@ -26,9 +26,9 @@ class Leadership : public RigTest {
                              api::MoveLeaderRequest{.targetID = node(to).member_id()});
   }
   std::string obstacle() {
-    server::Replica& leader = server(rig.leader());
+    server::Server& leader = server(rig.leader());
     return server::LeaderPreference::name_of(
-        leader.replication.member_health->preference().preferred(leader.env.now_ns()).at(0).obstacle);
+        leader.replication().member_health->preference().preferred(leader.env().now_ns()).at(0).obstacle);
   }
   // The error of a serializable read.
   std::string read_requiring_leader(size_t i) {
@@ -105,12 +105,12 @@ TEST_F(Leadership, AMemberWithoutALeaderSaysSo) {
   rig.kill(other);
   ASSERT_TRUE(put(old, "key", "v"));  // so that it wins again
   rig.kill((old + 2) % 3);
-  ASSERT_TRUE(runs_until([&] { return !server(old).storage.raft->leader(); }));
+  ASSERT_TRUE(runs_until([&] { return !server(old).storage().raft->leader(); }));
   EXPECT_EQ(read_requiring_leader(old), kNoLeader);
   const auto refused = rig.client().open(rig.member(old).client_url, "/etcdserverpb.Watch/Watch");
   refused->requires_leader = true;
   ASSERT_TRUE(runs_until([&] { return refused->ended; }));
-  EXPECT_EQ(server(old).env.metrics->rpc.stream_versions.counts().at("unknown"), 2u);
+  EXPECT_EQ(server(old).env().metrics->rpc.stream_versions.counts().at("unknown"), 2u);
   EXPECT_FALSE(stream->ended);
 
   EXPECT_EQ(rig.call(old, "/etcdserverpb.Lease/LeaseKeepAlive", api::LeaseKeepAliveRequest{.ID = 7})->text,
@@ -131,7 +131,7 @@ TEST_F(Leadership, PartitionedMembersSaySoAsSoonAsTheirStatusDoes) {
     for (const char* to : {"n0", "n1", "n2"}) rig.net.block(from, to);
   }
   for (const size_t i : {(rig.leader() + 1) % 3, rig.leader()}) {
-    ASSERT_TRUE(runs_until([&] { return !server(i).storage.raft->leader(); }));
+    ASSERT_TRUE(runs_until([&] { return !server(i).storage().raft->leader(); }));
     EXPECT_EQ(read_requiring_leader(i), kNoLeader);
   }
 }

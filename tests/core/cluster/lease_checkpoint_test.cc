@@ -16,11 +16,11 @@ class LeaseCheckpoints : public RigTest {
     for (size_t i = 0; i < rig.size(); ++i) rig.member(i).options.lease_checkpoint_interval_ns = ns;
   }
   size_t leader() {
-    EXPECT_TRUE(
-        runs_until([&] { return rig.leader() < rig.size() && server(rig.leader()).state.lessor.leading(); }));
+    EXPECT_TRUE(runs_until(
+        [&] { return rig.leader() < rig.size() && server(rig.leader()).state().lessor.leading(); }));
     return rig.leader() % rig.size();
   }
-  lease::Lessor& lessor() { return server(leader()).state.lessor; }
+  lease::Lessor& lessor() { return server(leader()).state().lessor; }
 
   void grant(int64_t ttl) {
     leader();
@@ -40,7 +40,7 @@ class LeaseCheckpoints : public RigTest {
   }
   void propose(const lease::Checkpoint& checkpoint) {
     std::optional<bool> applied;
-    ASSERT_FALSE(server(leader()).replication.proposals->propose(
+    ASSERT_FALSE(server(leader()).replication().proposals->propose(
         server::encode_entry(server::EntryKind::kLeaseCheckpoint,
                              lease::encode_checkpoints({&checkpoint, 1})),
         [&](server::Outcome& outcome) { applied = !outcome.error; }, /*as_leader=*/true));
@@ -65,7 +65,7 @@ class LeaseCheckpoints : public RigTest {
                   uint64_t limit_ns = 120 * kSecond) {
     const auto has_ended = [&] {
       const size_t i = rig.leader();
-      return i < rig.size() && server(i).state.lessor.leading() && !server(i).state.lessor.exists(kId);
+      return i < rig.size() && server(i).state().lessor.leading() && !server(i).state().lessor.exists(kId);
     };
     while (!runs_until(has_ended, pause_ns) && rig.time.now() < renewed_ns + limit_ns) disturb();
     return static_cast<double>(rig.time.now() - renewed_ns) / kSecond;
@@ -76,9 +76,9 @@ class LeaseCheckpoints : public RigTest {
   }
   uint32_t newest_segment_version(size_t i) {
     FaultFiles& files = *rig.member(i).files;
-    const std::string directory = server(i).env.data_dir.wal_directory() + "/";
+    const std::string directory = server(i).env().data_dir.wal_directory() + "/";
     std::string bytes;
-    for (const std::string& name : files.names(server(i).env.data_dir.wal_directory()))
+    for (const std::string& name : files.names(server(i).env().data_dir.wal_directory()))
       if (name.ends_with(".wal")) bytes = files.get(directory + name);
     wal::SegmentHeader header;
     EXPECT_EQ(wal::decode_segment_header({bytes.data(), bytes.size()}, 0, &header), wal::HeaderCheck::kGood);
@@ -93,7 +93,7 @@ TEST_F(LeaseCheckpoints, WithoutThemElectionsKeepALeaseAliveAndTheFormatsStay) {
   start_all();
   grant(5);
   EXPECT_GE(lifetime_with_elections(20 * kSecond), 20);
-  EXPECT_EQ(server(0).state.required_protocol(), peer::kOldestVersion);
+  EXPECT_EQ(server(0).state().required_protocol(), peer::kOldestVersion);
   EXPECT_EQ(newest_segment_version(0), wal::kFormatVersion);
 }
 
@@ -114,7 +114,7 @@ TEST_F(LeaseCheckpoints, ARenewalOutlastsItsLeaderEvenOneWithoutTheGate) {
   rig.time.run_for(20 * kSecond);
   for (size_t i = 0; i < rig.size(); ++i) rig.member(i).options.lease_checkpoint_interval_ns = 0;
   restart_all();
-  ASSERT_LT(lessor().remaining_seconds(kId, server(leader()).env.now_ns()), 20);
+  ASSERT_LT(lessor().remaining_seconds(kId, server(leader()).env().now_ns()), 20);
   ASSERT_EQ(renew((leader() + 1) % 3), 30);
   rig.kill(leader());
   EXPECT_GE(lifetime(kSecond, [] {}), 30);
@@ -123,15 +123,15 @@ TEST_F(LeaseCheckpoints, ARenewalOutlastsItsLeaderEvenOneWithoutTheGate) {
 TEST_F(LeaseCheckpoints, ARenewalIsNotAnsweredBeforeItsResetIsCommitted) {
   start_all();
   grant(30);
-  ASSERT_TRUE(runs_until([&] { return server(0).state.lessor.checkpoint(kId).has_value(); }));
+  ASSERT_TRUE(runs_until([&] { return server(0).state().lessor.checkpoint(kId).has_value(); }));
   rig.time.run_for(kSecond / 10);
   const size_t first = leader();
-  const Index before = server(first).state.store().applied();
+  const Index before = server(first).state().store().applied();
   ASSERT_EQ(renew(first), 30);
-  EXPECT_EQ(server(first).state.store().applied(), before + 1);
-  EXPECT_FALSE(server(first).state.lessor.checkpoint(kId));
+  EXPECT_EQ(server(first).state().store().applied(), before + 1);
+  EXPECT_FALSE(server(first).state().lessor.checkpoint(kId));
   ASSERT_EQ(renew(first), 30);
-  EXPECT_EQ(server(first).state.store().applied(), before + 1)
+  EXPECT_EQ(server(first).state().store().applied(), before + 1)
       << "without a checkpoint, a renewal needs no entry";
 }
 
@@ -140,7 +140,7 @@ TEST_F(LeaseCheckpoints, AStaleCheckpointShortensNeitherARenewedNorANewLease) {
   for (const bool grants_again : {false, true}) {
     grant(20);
     rig.time.run_for(15 * kSecond);
-    const lease::Checkpoint stale = lessor().next_checkpoint(kId, server(leader()).env.now_ns()).value();
+    const lease::Checkpoint stale = lessor().next_checkpoint(kId, server(leader()).env().now_ns()).value();
     ASSERT_NE(stale.since, 0u);
     if (grants_again) {
       (void)ask<api::LeaseRevokeResponse>(leader(), "/etcdserverpb.Lease/LeaseRevoke",
@@ -170,9 +170,9 @@ TEST_F(LeaseCheckpoints, ReachAMemberInASnapshot) {
   rig.time.run_for(30 * kSecond);
   const size_t joiner = add(true, leader());
   ASSERT_TRUE(rig.start(joiner).ok());
-  ASSERT_TRUE(runs_until([&] { return server(joiner).state.lessor.exists(kId); }));
-  EXPECT_LT(server(joiner).state.lessor.checkpoint(kId).value().remaining_seconds, 40);
-  EXPECT_EQ(server(joiner).state.required_protocol(), peer::kLeaseCheckpointVersion);
+  ASSERT_TRUE(runs_until([&] { return server(joiner).state().lessor.exists(kId); }));
+  EXPECT_LT(server(joiner).state().lessor.checkpoint(kId).value().remaining_seconds, 40);
+  EXPECT_EQ(server(joiner).state().required_protocol(), peer::kLeaseCheckpointVersion);
   EXPECT_TRUE(runs_until([&] { return newest_segment_version(joiner) == wal::kLeaseCheckpointVersion; }));
 }
 
@@ -182,11 +182,11 @@ TEST_F(LeaseCheckpoints, ManyLeasesTakeSeveralEntries) {
   constexpr int64_t kLeases = 2500;
   for (int64_t id = 1; id <= kLeases; ++id) {
     const std::string grant = wire::encode_to_string(api::LeaseGrantRequest{.TTL = 100, .ID = id});
-    ASSERT_FALSE(server(leader()).replication.proposals->propose(
+    ASSERT_FALSE(server(leader()).replication().proposals->propose(
         server::encode_entry(server::EntryKind::kLeaseGrant, grant), [](server::Outcome&) {},
         /*as_leader=*/true));
   }
-  ASSERT_TRUE(runs_until([&] { return server(0).state.lessor.size() == kLeases; }));
+  ASSERT_TRUE(runs_until([&] { return server(0).state().lessor.size() == kLeases; }));
   depose_leader();
   rig.time.run_for(kSecond / 2);
   std::map<uint64_t, size_t> by_entry;
@@ -197,7 +197,7 @@ TEST_F(LeaseCheckpoints, ManyLeasesTakeSeveralEntries) {
 TEST_F(LeaseCheckpoints, WaitUntilEveryMemberIsUpgraded) {
   const auto start_as_older_release = [&] {
     ASSERT_TRUE(rig.start(2).ok());
-    server(2).env.newest_protocol = peer::kV2ApiVersion;
+    server(2).env().newest_protocol = peer::kV2ApiVersion;
   };
   ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok());
   leader();
@@ -210,7 +210,7 @@ TEST_F(LeaseCheckpoints, WaitUntilEveryMemberIsUpgraded) {
 
   rig.kill(2);
   ASSERT_TRUE(rig.start(2).ok());
-  ASSERT_TRUE(runs_until([&] { return server(2).state.lessor.checkpoints_used(); }));
+  ASSERT_TRUE(runs_until([&] { return server(2).state().lessor.checkpoints_used(); }));
   ASSERT_EQ(renew(leader()), 100);
   rig.kill(2);
   start_as_older_release();

@@ -38,7 +38,7 @@ class LockHolder : public RigTest, public testing::WithParamInterface<bool> {
     ASSERT_TRUE(rig.call(other, "/etcdserverpb.KV/DeleteRange", api::DeleteRangeRequest{.key = key})->ok());
     rig.time.run_for(kSecond / 5);
   }
-  bool exists(std::string_view key) { return static_cast<bool>(server(other).state.store().get(key)); }
+  bool exists(std::string_view key) { return static_cast<bool>(server(other).state().store().get(key)); }
   bool disappears(std::string_view key) {
     return runs_until([&] { return !exists(key); }, 60 * kSecond);
   }
@@ -49,7 +49,7 @@ class LockHolder : public RigTest, public testing::WithParamInterface<bool> {
   void isolate_follower() {
     block_to_follower();
     for (const size_t i : {leader, other}) rig.net.block(rig.member(follower).name, rig.member(i).name);
-    ASSERT_TRUE(runs_until([&] { return !server(follower).storage.raft->leader(); }));
+    ASSERT_TRUE(runs_until([&] { return !server(follower).storage().raft->leader(); }));
   }
   void reconnect() {
     rig.net.unblock_all();
@@ -66,7 +66,7 @@ class LockHolder : public RigTest, public testing::WithParamInterface<bool> {
   void restart_as_old_release(size_t i) {
     ASSERT_TRUE(rig.stop(i, kSecond));
     ASSERT_TRUE(rig.start(i).ok());
-    server(i).env.newest_protocol = peer::kLeaseCheckpointVersion;
+    server(i).env().newest_protocol = peer::kLeaseCheckpointVersion;
     rig.time.run_for(5 * kSecond);
   }
   // Lease 2 asks the follower for the free lock. Its write takes effect, but the call fails.
@@ -97,11 +97,11 @@ TEST_P(LockHolder, AStopWithoutAQuorumIsBoundedAndLogged) {
 
 TEST_P(LockHolder, AStopRemovesAKeyWhoseWriteIsInFlight) {
   remove("m/1");
-  const int64_t before = server(other).state.store().revision();
+  const int64_t before = server(other).state().store().revision();
   const CallRef second = send(follower, 2);
-  ASSERT_TRUE(runs_until([&] { return server(follower).replication.proposals->size() != 0; }));
+  ASSERT_TRUE(runs_until([&] { return server(follower).replication().proposals->size() != 0; }));
   ASSERT_TRUE(rig.stop(follower, kSecond));
-  EXPECT_TRUE(runs_until([&] { return server(other).state.store().revision() == before + 2; }));
+  EXPECT_TRUE(runs_until([&] { return server(other).state().store().revision() == before + 2; }));
   EXPECT_FALSE(second->ok());
   EXPECT_FALSE(exists("m/2"));
 }

@@ -30,7 +30,7 @@ TEST_F(MembershipTest, ALearnerJoinsIsPromotedAndTheLeaderLeaves) {
                                                   api::MemberPromoteRequest{.ID = added});
   ASSERT_EQ(last_code, GrpcCode::kOk) << last_text;
   EXPECT_EQ(promoted.members.size(), 4u);
-  ASSERT_TRUE(runs_until([&] { return !server(learner).state.is_learner(); }));
+  ASSERT_TRUE(runs_until([&] { return !server(learner).state().is_learner(); }));
   EXPECT_EQ(get(learner, "key"), "old");
 
   const size_t leader = rig.leader();
@@ -91,7 +91,7 @@ TEST_F(MembershipTest, NoFlippedBitTellsWhoJoinsThatItIsAnother) {
     ASSERT_TRUE(runs_until(knows, 6 * kSecond)) << "round " << round;
     ASSERT_EQ(member.fatal, "") << "round " << round;
     ASSERT_EQ(member.node->member_id(), added) << "round " << round;
-    ASSERT_EQ(server(fresh).state.membership.cluster_id, server(0).state.membership.cluster_id)
+    ASSERT_EQ(server(fresh).state().membership.cluster_id, server(0).state().membership.cluster_id)
         << "round " << round;
     rig.kill(fresh);
   }
@@ -531,7 +531,7 @@ TEST_F(MembershipTest, WhoHasTheMostIsSaidAtTheStart) {
   const size_t one = (rig.leader() + 1) % 3, behind = (rig.leader() + 2) % 3;
   rig.kill(behind);
   ASSERT_TRUE(put(one, "key", "late"));
-  const raft::RaftLog& log = server(one).storage.raft->log();
+  const raft::RaftLog& log = server(one).storage().raft->log();
   const std::string end =
       "the write-ahead log was read{\"last-term\":" + std::to_string(log.last().term.value) +
       ",\"last-index\":" + std::to_string(log.last().index.value) + "}";

@@ -52,8 +52,8 @@ TEST_F(MisconfigurationTest, AWatchEndsWithUnavailableWhileItsMemberRepairsItsel
   auto watch = rig.client().open(rig.member(one).client_url, "/etcdserverpb.Watch/Watch");
   watch->send(request);
   ASSERT_TRUE(runs_until([&] { return watch->messages.size() == 1; }));
-  node(one).self_check().applied(server(one).state.store().applied(),
-                                 server(one).state.store().state_hash() ^ 1);
+  node(one).self_check().applied(server(one).state().store().applied(),
+                                 server(one).state().store().state_hash() ^ 1);
   ASSERT_TRUE(runs_until([&] { return watch->answered(); })) << rig.logs();
   EXPECT_EQ(watch->code, api::GrpcCode::kUnavailable) << watch->text;
   EXPECT_EQ(node(one).context().to_error(mvcc::ReadError::kCorrupt, "").grpc_code,
@@ -66,7 +66,8 @@ TEST_F(MisconfigurationTest, MembersThatCannotAgreeLogIt) {
   ASSERT_TRUE(put(0, "key", "value"));
   rig.time.run_for(kSecond);
   for (size_t i = 1; i < 3; ++i)
-    node(i).self_check().applied(server(i).state.store().applied(), server(i).state.store().state_hash() ^ i);
+    node(i).self_check().applied(server(i).state().store().applied(),
+                                 server(i).state().store().state_hash() ^ i);
   EXPECT_TRUE(runs_until([&] { return logged(kLogNoMajorityAgrees); })) << rig.logs();
 }
 

@@ -7,7 +7,7 @@ namespace {
 class MistakesTest : public RigTest {
  protected:
   bool logged(std::string_view text) const { return rig.logs().find(text) != std::string::npos; }
-  size_t members_at(size_t i) { return server(i).state.membership.members().size(); }
+  size_t members_at(size_t i) { return server(i).state().membership.members().size(); }
   void kill_all() {
     for (size_t i = 0; i < rig.size(); ++i) {
       if (rig.member(i).running()) rig.kill(i);
@@ -56,19 +56,20 @@ class MistakesTest : public RigTest {
   template <typename Request>
   void leave_uncommitted(size_t peer, const std::string& method, const Request& request) {
     if (rig.leader() != 0) {
-      (void)ask<api::MoveLeaderResponse>(peer, "/etcdserverpb.Maintenance/MoveLeader",
-                                         api::MoveLeaderRequest{.targetID = server(0).state.membership.self});
+      (void)ask<api::MoveLeaderResponse>(
+          peer, "/etcdserverpb.Maintenance/MoveLeader",
+          api::MoveLeaderRequest{.targetID = server(0).state().membership.self});
     }
     rig.time.run_for(8 * kSecond);
     ASSERT_EQ(rig.leader(), 0u);
-    const Index before = server(0).storage.raft->log().last().index;
+    const Index before = server(0).storage().raft->log().last().index;
     const auto call = rig.client().call(rig.member(0).client_url, method, request, 10 * kSecond);
-    ASSERT_TRUE(runs_until([&] { return server(0).storage.raft->log().last().index > before; }))
+    ASSERT_TRUE(runs_until([&] { return server(0).storage().raft->log().last().index > before; }))
         << call->text;
     rig.kill(peer);
     rig.time.run_for(kSecond / 10);
-    ASSERT_EQ(server(0).storage.raft->log().at(before + 1).type, raft::EntryType::kConfChange);
-    ASSERT_EQ(server(0).storage.raft->commit_index(), before);
+    ASSERT_EQ(server(0).storage().raft->log().at(before + 1).type, raft::EntryType::kConfChange);
+    ASSERT_EQ(server(0).storage().raft->commit_index(), before);
   }
   void start_single() {
     rig.member(0).options.initial_cluster.resize(1);
@@ -199,8 +200,9 @@ TEST_F(MistakesTest, AnUnappliedThirdVoterPreventsASecondForce) {
 
 TEST_F(MistakesTest, ItsOwnUnappliedRemovalPreventsASecondForce) {
   const size_t peer = force_and_add_peer();
-  ASSERT_NO_FATAL_FAILURE(leave_uncommitted(peer, "/etcdserverpb.Cluster/MemberRemove",
-                                            api::MemberRemoveRequest{.ID = server(0).state.membership.self}));
+  ASSERT_NO_FATAL_FAILURE(
+      leave_uncommitted(peer, "/etcdserverpb.Cluster/MemberRemove",
+                        api::MemberRemoveRequest{.ID = server(0).state().membership.self}));
   expect_no_leader_despite_flag();
 }
 
@@ -266,11 +268,11 @@ TEST_F(MistakesTest, NewMembersAreNotForced) {
 TEST_F(MistakesTest, FollowersWithoutADirectoryMakeNoQuorum) {
   start_all();
   const size_t leader = rig.leader(), one = (leader + 1) % 3, other = (leader + 2) % 3;
-  server(one).replication.appender->set_directory_error("gone");
+  server(one).replication().appender->set_directory_error("gone");
   EXPECT_TRUE(put(one, "key", "the others store it")) << last_text;
-  server(other).replication.appender->set_directory_error("gone");
+  server(other).replication().appender->set_directory_error("gone");
   EXPECT_FALSE(put(leader, "key", "one copy"));
-  server(one).replication.appender->set_directory_error("");
+  server(one).replication().appender->set_directory_error("");
   EXPECT_TRUE(put(leader, "key", "two copies")) << last_text;
 }
 
@@ -278,16 +280,16 @@ TEST_F(MistakesTest, ARepairWaitsUntilALearnerWithTheDataIsPromoted) {
   start_single();
   join(true);
   const uint64_t learner = added;
-  server(0).state.store().report_damage("a bad block");
+  server(0).state().store().report_damage("a bad block");
   rig.time.run_for(10 * kSecond);
   ASSERT_EQ(get(0, "key"), "value") << last_text;
   add(false, 0);
   EXPECT_EQ(last_code, api::GrpcCode::kFailedPrecondition) << "a new voter could not catch up";
   (void)ask<api::MemberPromoteResponse>(0, "/etcdserverpb.Cluster/MemberPromote",
                                         api::MemberPromoteRequest{.ID = learner});
-  ASSERT_TRUE(runs_until([&] { return server(0).env.metrics->installed_snapshots == 1; })) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return server(0).env().metrics->installed_snapshots == 1; })) << rig.logs();
   EXPECT_EQ(get(0, "key"), "value") << last_text;
-  EXPECT_EQ(server(0).status.known_damage(), "");
+  EXPECT_EQ(server(0).status().known_damage(), "");
 }
 
 TEST_F(MistakesTest, ADamagedSurvivorServesUntilTheOthersReturn) {
@@ -295,11 +297,11 @@ TEST_F(MistakesTest, ADamagedSurvivorServesUntilTheOthersReturn) {
   ASSERT_TRUE(put(0, "key", "value"));
   for (const size_t i : {1, 2}) rig.kill(i);
   rig.time.run_for(10 * kSecond);
-  server(0).state.store().report_damage("a bad block");
+  server(0).state().store().report_damage("a bad block");
   rig.time.run_for(10 * kSecond);
   EXPECT_EQ(get(0, "key", true), "value") << last_text;
   for (const size_t i : {1, 2}) ASSERT_TRUE(rig.start(i).ok());
-  EXPECT_TRUE(runs_until([&] { return server(0).env.metrics->installed_snapshots == 1; })) << rig.logs();
+  EXPECT_TRUE(runs_until([&] { return server(0).env().metrics->installed_snapshots == 1; })) << rig.logs();
 }
 
 TEST_F(MistakesTest, ALogIsNotQuarantinedForALearner) {

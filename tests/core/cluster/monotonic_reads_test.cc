@@ -20,10 +20,10 @@ class MonotonicReads : public RigTest {
     rig.member(sick_).files->fail(
         {.op = FileOp::kWrite, .path_part = "/wal/", .repeated = true, .code = plugin::Code::kNoSpace});
     const std::string filler(50'000, 'f');
-    for (int i = 0; i < 1000 && !server(sick_).replication.member_health->must_proxy(); ++i)
+    for (int i = 0; i < 1000 && !server(sick_).replication().member_health->must_proxy(); ++i)
       ASSERT_TRUE(put(leader_, "filler", filler));
     revision_ = put_through_sick("new");
-    ASSERT_LT(server(sick_).state.store().revision(), revision_);
+    ASSERT_LT(server(sick_).state().store().revision(), revision_);
   }
   int64_t put_through_sick(std::string_view value) {
     const auto response =
@@ -82,9 +82,9 @@ TEST_F(MonotonicReads, TheListOfLeasesHasAProxiedGrant) {
 
 TEST_F(MonotonicReads, AWatchFromNowRepeatsNothingAndMissesNothing) {
   rig.member(sick_).disk.slow_sync_ns = 1300 * kSecond / 1000;
-  for (int i = 0; i < 20 && server(sick_).state.store().revision() >= revision_; ++i)
+  for (int i = 0; i < 20 && server(sick_).state().store().revision() >= revision_; ++i)
     revision_ = put_through_sick("new");
-  ASSERT_LT(server(sick_).state.store().revision(), revision_);
+  ASSERT_LT(server(sick_).state().store().revision(), revision_);
 
   const auto watch = rig.client().open(rig.member(sick_).client_url, "/etcdserverpb.Watch/Watch");
   const api::WatchCreateRequest create{.key = "key"};
@@ -123,14 +123,14 @@ TEST_F(MonotonicReads, ASurvivorThatIsBehindStillGivesASnapshot) {
   kill_the_others();
   rig.member(sick_).files->clear_faults();
   rig.time.run_for(5 * kSecond);
-  ASSERT_LT(server(sick_).state.store().revision(), revision_);
+  ASSERT_LT(server(sick_).state().store().revision(), revision_);
   EXPECT_TRUE(rig.call(sick_, "/etcdserverpb.Maintenance/Snapshot", api::SnapshotRequest())->ok());
 }
 
 TEST_F(MonotonicReads, AMemberThatHasCaughtUpNeedsNoLeader) {
   ASSERT_NO_FATAL_FAILURE(fall_behind());
   rig.member(sick_).files->clear_faults();
-  ASSERT_TRUE(runs_until([&] { return server(sick_).state.store().revision() >= revision_; }));
+  ASSERT_TRUE(runs_until([&] { return server(sick_).state().store().revision() >= revision_; }));
   kill_the_others();
   const uint64_t began_ns = rig.time.now();
   EXPECT_EQ(get(sick_, "key", true), "new") << last_text;

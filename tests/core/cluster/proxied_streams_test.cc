@@ -26,7 +26,7 @@ class ProxiedStreams : public RigTest {
     rig.net.direction(a, b).more_delay_ns = rig.net.direction(b, a).more_delay_ns = 25 * kMs;
   }
   static std::string key(size_t i) { return "k" + std::to_string(10'000 + i); }
-  bool proxies() { return server(sick_).replication.member_health->must_proxy(); }
+  bool proxies() { return server(sick_).replication().member_health->must_proxy(); }
   void write_until_it_proxies() {
     for (int i = 0; i < 100 && !proxies(); ++i) {
       ASSERT_TRUE(put(leader_, "other", "v"));
@@ -100,7 +100,7 @@ TEST_F(ProxiedStreams, OneThatWaitsForItsClientSurvivesAStalledDisk) {
   rig.time.run_for(kSecond);
   rig.member(sick_).disk.slow_sync_ns = 60 * kSecond;
   ASSERT_TRUE(put(leader_, "other", "v"));
-  ASSERT_TRUE(runs_until([&] { return server(sick_).replication.member_health->must_end_calls(); }));
+  ASSERT_TRUE(runs_until([&] { return server(sick_).replication().member_health->must_end_calls(); }));
   rig.time.run_for(kSecond);
   rig.net.unblock_all();
   ASSERT_LT(received_, keys_);

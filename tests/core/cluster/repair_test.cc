@@ -384,10 +384,10 @@ TEST_F(RepairTest, WhoLostItsLogVotesForNobodyFromTheFirstMoment) {
   }
   ASSERT_TRUE(rig.start(one).ok());
   rig.time.run_for(kSecond / 1000);  // less than a tick
-  raft::RaftCore& core = *server(one).storage.raft;
+  raft::RaftCore& core = *server(one).storage().raft;
   MemberId other;
-  for (const auto& [id, info] : server(one).state.membership.members()) {
-    if (id != server(one).state.membership.self) other = MemberId(id);
+  for (const auto& [id, info] : server(one).state().membership.members()) {
+    if (id != server(one).state().membership.self) other = MemberId(id);
   }
   const Term next = core.term() + 1;
   core.step(other, raft::VoteRequest{next, Index(1000), core.term(), true});
@@ -466,13 +466,13 @@ TEST_F(RepairTest, WhoStopsWhileItRelearnsVotesAgain) {
   const size_t one = stop_one();
   rig.member(one).files->flip_bit(wal_file(one), 16384 + 100, 3);
   ASSERT_TRUE(rig.start(one).ok());
-  ASSERT_TRUE(runs_until([&] { return !server(one).storage.raft->config().voters.empty(); })) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return !server(one).storage().raft->config().voters.empty(); })) << rig.logs();
   rig.time.run_for(kSecond / 500);  // it is on the disk; less than a tick
-  ASSERT_TRUE(server(one).replication.vote_guard->is_recovering());
+  ASSERT_TRUE(server(one).replication().vote_guard->is_recovering());
   rig.kill(one);
   ASSERT_TRUE(rig.start(one).ok());
   ASSERT_TRUE(runs_until([&] { return rig.member(one).ready; })) << rig.logs();
-  EXPECT_TRUE(runs_until([&] { return !server(one).replication.vote_guard->is_recovering(); }, 5 * kSecond))
+  EXPECT_TRUE(runs_until([&] { return !server(one).replication().vote_guard->is_recovering(); }, 5 * kSecond))
       << rig.logs();
   rig.kill(rig.leader());
   EXPECT_TRUE(put(one, "after", "x")) << last_text << rig.logs();
@@ -564,9 +564,9 @@ TEST_F(RepairTest, AMemberThatDivergedSaysSoAndComesBack) {
   health->send(api::HealthCheckRequest{});
   health->half_close();
   ASSERT_TRUE(runs_until([&] { return health->messages.size() == 1; }));
-  const Index last = server(one).state.store().applied();
-  node(one).self_check().applied(last, server(one).state.store().state_hash() ^ 1);
-  ASSERT_TRUE(runs_until([&] { return !server(one).status.is_state_good(); })) << rig.logs();
+  const Index last = server(one).state().store().applied();
+  node(one).self_check().applied(last, server(one).state().store().state_hash() ^ 1);
+  ASSERT_TRUE(runs_until([&] { return !server(one).status().is_state_good(); })) << rig.logs();
   (void)get(one, "k1");
   EXPECT_EQ((api::RpcError{last_code, last_text}), server::member_is_repairing());
   auto status = ask<api::StatusResponse>(one, "/etcdserverpb.Maintenance/Status", api::StatusRequest{});
@@ -579,7 +579,7 @@ TEST_F(RepairTest, AMemberThatDivergedSaysSoAndComesBack) {
   EXPECT_EQ((api::RpcError{last_code, last_text}), server::member_is_repairing())
       << "it cannot do that, and must not say that it has (simulator, seed 1072850)";
   EXPECT_EQ(get(other, "k1"), "v") << "the majority serves on: " << last_text;
-  ASSERT_TRUE(runs_until([&] { return server(one).status.is_state_good(); }, 10 * kSecond)) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return server(one).status().is_state_good(); }, 10 * kSecond)) << rig.logs();
   EXPECT_EQ(get(one, "k1"), "v") << last_text;
   EXPECT_NE(rig.leader(), one);
   using Serving = api::HealthCheckResponse::ServingStatus;
@@ -597,7 +597,7 @@ TEST_F(RepairTest, ALeaderWithoutAStateGivesWayInTheEnd) {
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(put(0, "k" + std::to_string(i), "v"));
   const size_t one = rig.leader();
   rig.time.run_for(kSecond);
-  const Index last = server(one).state.store().applied();
+  const Index last = server(one).state().store().applied();
   auto speed = [&](uint64_t bytes_per_second) {
     for (size_t i = 0; i < 3; ++i)
       rig.net.direction(rig.member(one).name, rig.member(i).name).bytes_per_second = bytes_per_second;
@@ -606,13 +606,14 @@ TEST_F(RepairTest, ALeaderWithoutAStateGivesWayInTheEnd) {
   const std::string large(50'000, 'v');
   const auto write = rig.client().call(rig.member(one).client_url, "/etcdserverpb.KV/Put",
                                        api::PutRequest{.key = "later", .value = large}, 10 * kSecond);
-  ASSERT_TRUE(runs_until([&] { return server(one).storage.raft->log().last().index > last; })) << write->text;
-  node(one).self_check().applied(last, server(one).state.store().state_hash() ^ 1);
-  ASSERT_TRUE(runs_until([&] { return !server(one).status.is_state_good(); })) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return server(one).storage().raft->log().last().index > last; }))
+      << write->text;
+  node(one).self_check().applied(last, server(one).state().store().state_hash() ^ 1);
+  ASSERT_TRUE(runs_until([&] { return !server(one).status().is_state_good(); })) << rig.logs();
   rig.time.run_for(kSecond + kSecond / 2);
   ASSERT_EQ(rig.leader(), one) << "nobody has everything";
   speed(0);
-  EXPECT_TRUE(runs_until([&] { return server(one).status.is_state_good(); }, 10 * kSecond)) << rig.logs();
+  EXPECT_TRUE(runs_until([&] { return server(one).status().is_state_good(); }, 10 * kSecond)) << rig.logs();
   EXPECT_NE(rig.leader(), one);
 }
 
@@ -655,7 +656,7 @@ TEST_F(SwallowTest, WhatIsStillInMemoryIsWrittenAgain) {
   const size_t one = rig.leader();
   swallow(one);
   ASSERT_TRUE(runs_until([&] { return said(kMended); }, 10 * kSecond)) << rig.logs();
-  EXPECT_TRUE(server(one).status.is_state_good());
+  EXPECT_TRUE(server(one).status().is_state_good());
   EXPECT_EQ(rig.leader(), one) << "nobody has noticed";
   rig.time.run_for(kSecond);
   has_everything(one);
@@ -666,9 +667,9 @@ TEST_F(SwallowTest, TheOthersHaveTheRest) {
   start_all();
   const size_t one = rig.leader();
   swallow(one);
-  ASSERT_TRUE(server(one).status.is_state_good()) << "found before anybody looked";
-  ASSERT_TRUE(runs_until([&] { return !server(one).status.is_state_good(); }, 10 * kSecond)) << rig.logs();
-  ASSERT_TRUE(runs_until([&] { return server(one).status.is_state_good(); }, 10 * kSecond)) << rig.logs();
+  ASSERT_TRUE(server(one).status().is_state_good()) << "found before anybody looked";
+  ASSERT_TRUE(runs_until([&] { return !server(one).status().is_state_good(); }, 10 * kSecond)) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return server(one).status().is_state_good(); }, 10 * kSecond)) << rig.logs();
   has_everything(one);
 }
 

@@ -20,7 +20,7 @@ class RigTest : public testing::Test {
     ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
   }
   server::Server& node(size_t i) { return static_cast<server::Server&>(*rig.member(i).node); }
-  server::Replica& server(size_t i) { return node(i).replica(); }
+  server::Server& server(size_t i) { return node(i); }
 
   template <typename Response, typename Request>
   Response ask(size_t i, std::string_view method, const Request& request) {

@@ -52,9 +52,9 @@ TEST_F(SetBackTest, WhoIsRefusedDoesNotVoteYet) {
   restore(leader, old);
   ASSERT_TRUE(rig.start(leader).ok());
   rig.time.run_for(kSecond + kSecond / 20);
-  raft::RaftCore& core = *server(leader).storage.raft;
+  raft::RaftCore& core = *server(leader).storage().raft;
   const Term next = core.term() + 1;
-  core.step(MemberId(server(one).state.membership.self),
+  core.step(MemberId(server(one).state().membership.self),
             raft::VoteRequest{next, core.log().last().index, core.log().last().term, true});
   EXPECT_EQ(core.hard_state().vote, MemberId()) << rig.logs();
   EXPECT_EQ(get(one, "a"), "2") << last_text << rig.logs();
@@ -93,7 +93,7 @@ TEST_F(SetBackTest, ItIsNoticedAfterARestartOfAll) {
     restore(restored, old);
     ASSERT_TRUE(rig.start(restored).ok() && rig.start(third).ok());
     ASSERT_FALSE(elects()) << rig.logs();
-    EXPECT_TRUE(server(restored).replication.vote_guard->is_recovering());
+    EXPECT_TRUE(server(restored).replication().vote_guard->is_recovering());
     ASSERT_TRUE(rig.start(away).ok() && rig.run_until_ready()) << rig.logs();
     EXPECT_EQ(get(restored, "a"), "3") << last_text;
     leader = rig.leader();
@@ -202,7 +202,7 @@ TEST_P(LossTest, WhoHasWhatTheClusterLostSaysSoAndTakesItsState) {
   ASSERT_TRUE(put(one, "b", "1")) << last_text << rig.logs();
   rig.net.unblock_all();
   ASSERT_TRUE(!crashes || rig.start(leader).ok());
-  ASSERT_TRUE(runs_until([&] { return !server(leader).status.is_state_good(); })) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return !server(leader).status().is_state_good(); })) << rig.logs();
   EXPECT_NE(get(leader, "a", true), "lost");
   rig.time.run_for(5 * kSecond);
   EXPECT_EQ(get(leader, "a"), "1") << last_text << rig.logs();
@@ -220,7 +220,7 @@ class CopyTest : public SetBackTest {
     restore(i, old);
     old->copy_in_place();
   }
-  bool in_doubt(size_t i) { return server(i).replication.vote_guard->is_unchecked_copy(); }
+  bool in_doubt(size_t i) { return server(i).replication().vote_guard->is_unchecked_copy(); }
   // `third` leaves when the copy is made, and so knows no more than that. Nobody runs afterwards.
   void lose_a_put() {
     rig.kill(third);
@@ -280,7 +280,7 @@ TEST_F(CopyTest, NeverCampaignsWithLessThanTheLongestLog) {
   lose_a_put();
   rig.start_all();
   ASSERT_TRUE(runs_until([&] { return in_doubt(one); }));
-  raft::RaftCore& core = *server(one).storage.raft;
+  raft::RaftCore& core = *server(one).storage().raft;
   const Index own = core.log().last().index;
   ASSERT_TRUE(runs_until([&] {
     if (core.log().last().index > own) return true;
@@ -392,7 +392,7 @@ TEST_F(SetBackTest, WhoWasSetBackKnowsThatAfterTheNextCrash) {
   auto& way = rig.net.direction(rig.member(leader).name, rig.member(one).name);
   way.bytes_per_second = 20'000;
   ASSERT_TRUE(rig.start(one).ok());
-  ASSERT_TRUE(runs_until([&] { return server(one).replication.vote_guard->is_recovering(); }, 5 * kSecond))
+  ASSERT_TRUE(runs_until([&] { return server(one).replication().vote_guard->is_recovering(); }, 5 * kSecond))
       << rig.logs();
   rig.time.run_for(kSecond / 50);
   rig.kill(one);
@@ -405,13 +405,13 @@ TEST_F(SetBackTest, WhoWasSetBackKnowsThatAfterTheNextCrash) {
   EXPECT_EQ(rig.leader(), rig.size()) << "two that do not know it all have elected one\n" << rig.logs();
   ASSERT_TRUE(rig.start(leader).ok());
   EXPECT_EQ(get(third, "a"), value) << last_text << rig.logs();
-  EXPECT_TRUE(runs_until([&] { return !server(one).replication.vote_guard->is_recovering(); }, 5 * kSecond))
+  EXPECT_TRUE(runs_until([&] { return !server(one).replication().vote_guard->is_recovering(); }, 5 * kSecond))
       << rig.logs();
 }
 
 // It had acknowledged entries that only a minority ever had: a leader of a later term shows that.
 TEST_F(SetBackTest, WhatALaterLeaderLacksWasNeverCommitted) {
-  raft::RaftCore& core = *server(one).storage.raft;
+  raft::RaftCore& core = *server(one).storage().raft;
   server::Promises promises;
   const peer::Promised known{core.term(), Index(core.log().last().index.value + 1000)};
   ASSERT_TRUE(promises.compare(known, core));

@@ -47,7 +47,7 @@ TEST_F(SickMember, ARenewalWaitsForNoUnrelatedEntry) {
   ASSERT_TRUE(put(follower, "other", "v"));
   EXPECT_EQ(renew(follower), 3);
   EXPECT_EQ(rig.leader(), leader);
-  EXPECT_LT(server(leader).state.store().applied(), server(follower).state.store().applied());
+  EXPECT_LT(server(leader).state().store().applied(), server(follower).state().store().applied());
 }
 
 TEST_F(SickMember, ARenewalSeesARevokeThatTheLeaderHasNotApplied) {
@@ -55,7 +55,7 @@ TEST_F(SickMember, ARenewalSeesARevokeThatTheLeaderHasNotApplied) {
   ask<api::LeaseRevokeResponse>(follower, "/etcdserverpb.Lease/LeaseRevoke",
                                 api::LeaseRevokeRequest{.ID = 7});
   ASSERT_EQ(last_code, api::GrpcCode::kOk);
-  ASSERT_TRUE(server(leader).state.lessor.exists(7));
+  ASSERT_TRUE(server(leader).state().lessor.exists(7));
   EXPECT_EQ(renew(leader), 0);
 }
 
@@ -85,7 +85,7 @@ TEST_F(SickMember, TheTimeOfLeasesStopsWhileOnlyTheFollowersLogsHang) {
 }
 
 TEST_F(SickMember, EquallySlowDisksKeepTheLeaderAndEndAbandonedLeases) {
-  const Term term = server(leader).storage.raft->term();
+  const Term term = server(leader).storage().raft->term();
   std::vector<plugin::Ref<RemoteCall>> watches;
   watches.reserve(3);
   for (size_t i = 0; i < 3; ++i)
@@ -94,10 +94,10 @@ TEST_F(SickMember, EquallySlowDisksKeepTheLeaderAndEndAbandonedLeases) {
   for (size_t i = 0; i < 3; ++i) rig.member(i).disk.slow_sync_ns = (12 + i) * kSecond / 10;
   for (uint64_t round = 0; round < 30; ++round) {
     ASSERT_TRUE(put(round % 3, "key", "v")) << last_text << rig.logs();
-    EXPECT_FALSE(server(follower).replication.member_health->must_proxy());
+    EXPECT_FALSE(server(follower).replication().member_health->must_proxy());
     rig.time.run_for(round % 5 == 0 ? 9 * kSecond : 0);
   }
-  EXPECT_EQ(server(leader).storage.raft->term(), term) << rig.logs();
+  EXPECT_EQ(server(leader).storage().raft->term(), term) << rig.logs();
   EXPECT_EQ(get(leader, "leased"), "");
   for (const auto& watch : watches) EXPECT_FALSE(watch->ended);
 }
@@ -110,12 +110,12 @@ TEST_F(SickMember, AFollowerWithASlowLogProxiesUntilItHasRecovered) {
   for (int round = 0; round < 100; ++round) {
     ASSERT_TRUE(put(leader, "key", "v"));
     rig.time.run_for(kSecond / 10);
-    ASSERT_TRUE(round < 15 || server(follower).replication.member_health->must_proxy()) << round;
+    ASSERT_TRUE(round < 15 || server(follower).replication().member_health->must_proxy()) << round;
   }
   rig.member(follower).disk.slow_sync_ns = 0;
   rig.time.run_for(10 * kSecond);
-  EXPECT_FALSE(server(follower).replication.member_health->must_proxy());
-  EXPECT_TRUE(server(follower).replication.member_health->disks().errors().empty());
+  EXPECT_FALSE(server(follower).replication().member_health->must_proxy());
+  EXPECT_TRUE(server(follower).replication().member_health->disks().errors().empty());
 }
 
 TEST_F(SickMember, ASlowFollowerServesStreamsAndLargeResponses) {
@@ -132,7 +132,7 @@ TEST_F(SickMember, ASlowFollowerServesStreamsAndLargeResponses) {
       api::DeleteRangeRequest{.key = list.key, .range_end = list.range_end, .prev_kv = true});
   EXPECT_EQ(deleted.prev_kvs.size(), 60u) << last_text;
   for (const auto& kv : deleted.prev_kvs) EXPECT_TRUE(kv.value == large_value);
-  EXPECT_TRUE(server(follower).replication.member_health->must_proxy());
+  EXPECT_TRUE(server(follower).replication().member_health->must_proxy());
   EXPECT_TRUE(runs_until([&] { return stream->ok(); })) << stream->text;
 }
 
@@ -168,7 +168,7 @@ TEST_F(SickMember, AStalledFollowerKeepsItsClientsUntilTheOthersCanServeThem) {
   rig.member(follower).machine->hold(Lane::kWal);
   EXPECT_FALSE(put(leader, "key", "v"));
   EXPECT_FALSE(watch->ended);
-  EXPECT_FALSE(server(follower).replication.member_health->is_unready());
+  EXPECT_FALSE(server(follower).replication().member_health->is_unready());
   ASSERT_TRUE(rig.start(third).ok());
   EXPECT_TRUE(runs_until([&] { return watch->ended; }));
 }
@@ -176,7 +176,7 @@ TEST_F(SickMember, AStalledFollowerKeepsItsClientsUntilTheOthersCanServeThem) {
 TEST_F(SickMember, IdleMembersOnPausedStorageAreNotTakenForHealthy) {
   write_large_keys(60);
   rig.time.run_for(20 * kSecond);
-  const Term term = server(leader).storage.raft->term();
+  const Term term = server(leader).storage().raft->term();
   for (size_t i = 0; i < 3; ++i) rig.member(i).disk.stalled_until_ns = rig.time.now() + 20 * kSecond;
   rig.member(leader).machine->hold(Lane::kRead);
   const auto call = rig.client().call(rig.member(leader).client_url, "/etcdserverpb.KV/Range", list);
@@ -184,7 +184,7 @@ TEST_F(SickMember, IdleMembersOnPausedStorageAreNotTakenForHealthy) {
   EXPECT_FALSE(call->ended);
   rig.member(leader).machine->release(Lane::kRead);
   EXPECT_TRUE(runs_until([&] { return call->ok(); })) << call->text;
-  for (size_t i = 0; i < 3; ++i) EXPECT_EQ(server(i).storage.raft->term(), term) << rig.logs();
+  for (size_t i = 0; i < 3; ++i) EXPECT_EQ(server(i).storage().raft->term(), term) << rig.logs();
 }
 
 TEST_F(SickMember, ALeaderThatIsSlowMostOfTheTimeStepsAside) {
@@ -198,13 +198,13 @@ TEST_F(SickMember, ALeaderThatIsSlowMostOfTheTimeStepsAside) {
 TEST_F(SickMember, RepeatedStallsMoveTheLeaderEverMoreRarelyButAHungOneStillGoes) {
   ask<api::LeaseGrantResponse>(leader, "/etcdserverpb.Lease/LeaseGrant",
                                api::LeaseGrantRequest{.TTL = 50, .ID = 8});
-  const Term term = server(leader).storage.raft->term();
+  const Term term = server(leader).storage().raft->term();
   for (int round = 0; round < 22; ++round) {
     rig.member(rig.leader()).disk.stalled_until_ns = rig.time.now() + 16 * kSecond / 10;
     write_for(8 * kSecond);
   }
-  EXPECT_EQ(server(leader).storage.raft->term().value, term.value + 3) << "after 0, 30 and 90 s";
-  EXPECT_FALSE(server(leader).state.lessor.exists(8));
+  EXPECT_EQ(server(leader).storage().raft->term().value, term.value + 3) << "after 0, 30 and 90 s";
+  EXPECT_FALSE(server(leader).state().lessor.exists(8));
   const size_t hung = rig.leader();
   rig.member(hung).machine->hold(Lane::kWal);
   ASSERT_TRUE(put((hung + 1) % 3, "key", "v"));

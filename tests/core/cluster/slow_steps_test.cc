@@ -167,8 +167,8 @@ TEST_F(SlowStepsOfFive, ADistantMemberRecoversFromACopiedDisk) {
   rig.member(copied).files->copy_in_place();
   set_round_trip(520 * kMs);
   ASSERT_TRUE(rig.start(copied).ok());
-  ASSERT_TRUE(runs_until([&] { return server(copied).replication.vote_guard->is_unchecked_copy(); }));
-  EXPECT_TRUE(runs_until([&] { return !server(copied).replication.vote_guard->is_recovering(); }));
+  ASSERT_TRUE(runs_until([&] { return server(copied).replication().vote_guard->is_unchecked_copy(); }));
+  EXPECT_TRUE(runs_until([&] { return !server(copied).replication().vote_guard->is_recovering(); }));
 }
 
 TEST_F(SlowSteps, ALeaderDoesNotResignOverSyncsThatFitTheElectionTimeout) {
@@ -188,7 +188,7 @@ TEST_F(SlowSteps, ARenewalAtALeaderWithoutAQuorumFailsWithNoLeader) {
   const auto call = rig.client().call(rig.member(leader).client_url, "/etcdserverpb.Lease/LeaseKeepAlive",
                                       api::LeaseKeepAliveRequest{.ID = 1});
   // The loop is late, so a tick finds the read barrier expired before the request's own timer runs.
-  rig.time.run_for(server(leader).env.request_timeout_ns() - 50 * kMs);
+  rig.time.run_for(server(leader).env().request_timeout_ns() - 50 * kMs);
   rig.member(leader).machine->pause();
   rig.time.run_for(100 * kMs);
   rig.member(leader).machine->resume();

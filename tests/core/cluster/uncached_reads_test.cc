@@ -24,10 +24,10 @@ class UncachedReads : public RigTest {
     };
     write("k", kKeys);
   }
-  void TearDown() override { EXPECT_GT(server(0).env.metrics->store.cache_misses, 0u); }
+  void TearDown() override { EXPECT_GT(server(0).env().metrics->store.cache_misses, 0u); }
   // Returns the first revision.
   int64_t write(const std::string& prefix, size_t keys) {
-    const int64_t first = server(0).state.store().revision() + 1;
+    const int64_t first = server(0).state().store().revision() + 1;
     for (size_t i = 0; i < keys; ++i) EXPECT_TRUE(put(0, prefix + std::to_string(i), value_));
     rig.time.run_for(11 * kSecond);
     return first;
@@ -107,8 +107,8 @@ TEST_F(UncachedReads, AShortListOrReplayTakesTurnsWithLongReplays) {
     EXPECT_EQ(ask<api::RangeResponse>(0, kList, api::RangeRequest{.key = "short", .range_end = "t"}).count,
               20);
     size_t events = 0;
-    server(0).state.store().changes(changes,
-                                    [&](const mvcc::Changes& found) { events = found.changes.size(); });
+    server(0).state().store().changes(changes,
+                                      [&](const mvcc::Changes& found) { events = found.changes.size(); });
     ASSERT_TRUE(runs_until([&] { return events == 20; }));
     EXPECT_LT(rig.time.now() - asked_ns, 2 * 45 * lookup_ns_);
   }
@@ -124,7 +124,8 @@ TEST_F(UncachedReads, AreNotLimitedByTheIterationsOfABusyLoop) {
   size_t done = 0;
   for (size_t i = 0; i < kKeys; ++i) {
     const std::string key = "k" + std::to_string(i);
-    server(0).state.store().fetch({*server(0).state.store().get(key)}, [&](const mvcc::Fetched&) { ++done; });
+    server(0).state().store().fetch({*server(0).state().store().get(key)},
+                                    [&](const mvcc::Fetched&) { ++done; });
   }
   EXPECT_TRUE(runs_until([&] { return done == kKeys; }, kSecond / 10)) << done;
 }
@@ -146,7 +147,7 @@ TEST_F(UncachedReads, OneThatHangsShowsBesideOthersThatEnd) {
   start();
   const auto waited_ns = [this] {
     const uint64_t now = rig.member(0).machine->now();
-    return now - std::min(now, server(0).state.store().reading_since_ns());
+    return now - std::min(now, server(0).state().store().reading_since_ns());
   };
   for (int i = 0; i < 10; ++i) list(kList);
   EXPECT_FALSE(runs_until([&] { return waited_ns() > kSecond / 2; }, 2 * kSecond));
@@ -173,7 +174,7 @@ TEST_F(UncachedReads, AStreamThatIsReadOutlastsACompaction) {
   rig.time.run_for(kSecond / 2);
   ASSERT_TRUE(put(0, "k999", "new"));
   ASSERT_TRUE(rig.call(0, "/etcdserverpb.KV/Compact",
-                       api::CompactionRequest{.revision = server(0).state.store().revision()})
+                       api::CompactionRequest{.revision = server(0).state().store().revision()})
                   ->ok());
   ASSERT_TRUE(runs_until([&] { return call->ok(); })) << call->text;
   wire::Arena memory;

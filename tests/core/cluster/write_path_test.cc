@@ -13,7 +13,7 @@ class WritePath : public RigTest {
     ASSERT_TRUE(put(rig.leader(), "key", "first"));
     leader = rig.leader();
   }
-  uint64_t applied(size_t i) { return server(i).storage.raft->applied_index().value; }
+  uint64_t applied(size_t i) { return server(i).storage().raft->applied_index().value; }
 
   // What the leader's turns did while 250 clients put forty values each, one after the other.
   struct Turns {
@@ -37,11 +37,11 @@ class WritePath : public RigTest {
     for (int i = 0; i < kClients; ++i) next();
     Turns turns;
     uint64_t was_applied = applied(leader);
-    Index last = server(leader).storage.raft->log().last().index;
+    Index last = server(leader).storage().raft->log().last().index;
     EXPECT_TRUE(runs_until([&] {
       turns.most_applied = std::max(turns.most_applied, applied(leader) - was_applied);
       was_applied = applied(leader);
-      const Index now = server(leader).storage.raft->log().last().index;
+      const Index now = server(leader).storage().raft->log().last().index;
       turns.proposing += std::exchange(last, now) != now;
       return done == kPuts;
     }));
@@ -103,12 +103,12 @@ TEST_F(WritePath, WhatEveryMemberHasLeavesMemory) {
   };
   write_6_mb();
   for (size_t i = 0; i < 3; ++i)
-    EXPECT_LT(server(i).storage.raft->log().bytes(), 3'000'000u) << "member " << i;
-  const Index has = server(other).storage.raft->durable_index();
+    EXPECT_LT(server(i).storage().raft->log().bytes(), 3'000'000u) << "member " << i;
+  const Index has = server(other).storage().raft->durable_index();
   rig.kill(other);
   write_6_mb();
   for (size_t i : {leader, follower})
-    EXPECT_LE(server(i).storage.raft->log().base().index, has) << "member " << i;
+    EXPECT_LE(server(i).storage().raft->log().base().index, has) << "member " << i;
 }
 
 }  // namespace

@@ -587,7 +587,7 @@ TEST_F(Load, ASickFollowerLimitsItsClientsWhileTheLeaderPauses) {
   for (const char* role : {"carol", "dave"}) grant(role, Type::kReadWrite, kNoEnd, kNoEnd);
   member = full;
   for (const std::string& token : {carol, dave}) ASSERT_EQ(put(token, "before"), "");
-  ASSERT_FALSE(replica(full).state.store().get("before"));
+  ASSERT_FALSE(replica(full).state().store().get("before"));
   rig.member(full).node->set_limits(
       {.limits = {{.name = "carol", .writes = 0}, {.name = "dave", .writes = 0}}});
   auto& leader = *rig.member(rig.leader()).machine;
@@ -602,7 +602,7 @@ TEST_F(Load, ASickFollowerLimitsItsClientsWhileTheLeaderPauses) {
   rig.time.run_for(3 * kSecond);
   EXPECT_EQ(calls[0]->text, kTooMany);
   EXPECT_EQ(calls[1]->code, api::GrpcCode::kUnavailable) << calls[1]->text;
-  EXPECT_FALSE(replica(rig.leader()).state.store().get("k"));
+  EXPECT_FALSE(replica(rig.leader()).state().store().get("k"));
 }
 
 TEST_F(Load, AReleaseInATransactionIsNotRefused) {
@@ -620,7 +620,7 @@ TEST_F(Load, AReleaseInATransactionIsNotRefused) {
   EXPECT_EQ(release("plain", {.key = "lock"}), kTooMany);
   EXPECT_EQ(release("lock", list), kTooMany);
   EXPECT_EQ(release("lock", {.key = "lock"}), "");
-  EXPECT_FALSE(replica(member).state.store().get("lock"));
+  EXPECT_FALSE(replica(member).state().store().get("lock"));
   EXPECT_EQ(release("lock", {.key = "lock"}), "") << "a retry";
 }
 
@@ -649,7 +649,7 @@ TEST_F(AutoCompaction, CountsUptimeAcrossRestartsAndNotDowntime) {
     start();
     ASSERT_EQ(put("", "k"), "");
     rig.time.run_for(5 * kSecond);
-    const mvcc::Store& store = replica(0).state.store();
+    const mvcc::Store& store = replica(0).state().store();
     EXPECT_LT(store.compacted(), store.revision() - 1) << "on day " << day;
     EXPECT_TRUE(day < 5 || store.compacted() >= 3);
     for (size_t i = 0; i < rig.size(); ++i) rig.kill(i);

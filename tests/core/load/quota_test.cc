@@ -67,8 +67,8 @@ TEST_F(PrefixQuotaTest, OverwritesGetAQuarterMoreAndThenNeedACompaction) {
   }
   EXPECT_EQ(written, 25);
   EXPECT_TRUE(has(last->text, "history holds most of its size; compact")) << last->text;
-  ASSERT_EQ(as(root, Id::kKVCompact, api::CompactionRequest{replica(member).state.store().revision(), true}),
-            "");
+  ASSERT_EQ(
+      as(root, Id::kKVCompact, api::CompactionRequest{replica(member).state().store().revision(), true}), "");
   EXPECT_EQ(write("/t/new"), "");
 }
 
@@ -80,9 +80,9 @@ TEST_F(PrefixQuotaTest, ATransactionIsRefusedWholeIfAnyBranchWouldBe) {
   const api::TxnRequest nested{.failure = {ops, 1}};
   ops[1].set_request_put(&outside);
   ops[2].set_request_txn(&nested);
-  const int64_t revision = replica(member).state.store().revision();
+  const int64_t revision = replica(member).state().store().revision();
   EXPECT_TRUE(is_refused(as(root, Id::kKVTxn, api::TxnRequest{.success = {ops + 1, 2}})));
-  EXPECT_EQ(replica(member).state.store().revision(), revision);
+  EXPECT_EQ(replica(member).state().store().revision(), revision);
 }
 
 TEST_F(PrefixQuotaTest, AFullPrefixRefusesNewLocksAndReleasesOldOnes) {

@@ -5,7 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "server/bootstrap.h"
-#include "server/member/replica.h"
+#include "server/member/replication.h"
+#include "server/replication/snapshots.h"
 #include "support/manual_executor.h"
 #include "support/plugin_host.h"
 #include "tools/check/storage/fault_files.h"
@@ -121,7 +122,15 @@ class ComponentTest : public testing::Test {
         entry, [this](Outcome& outcome) { record()(outcome.error); }, as_leader);
   }
 
-  std::unique_ptr<Replica> open() {
+  struct Data {
+    Data(NodeEnvironment environment, NodeOptions options) : env(environment, std::move(options)) {}
+    MemberEnv env;
+    MemberStatus status;
+    ReplaceableState state{env.options};
+    RaftStorage storage;
+    Late<Snapshots> snapshots;
+  };
+  std::unique_ptr<Data> open() {
     const plugin::Descriptor& plugin =
         test::load_plugin(test::plugin_path(QUORATE_BINARY_DIR, "storage-memory"));
     plugin::Object* object = nullptr;
@@ -142,8 +151,10 @@ class ComponentTest : public testing::Test {
     options.apply_slice_keys = 4;
     options.initial_cluster = {{"a", {"http://a:1"}}, {"b", {"http://b:1"}}, {"c", {"http://c:1"}}};
     files->make_dirs("/data");
-    auto opened = std::make_unique<Replica>(environment, options);
-    const plugin::Status status = Bootstrap(*opened, [] { return mvcc::Store::Events(); }).open();
+    auto opened = std::make_unique<Data>(environment, options);
+    const plugin::Status status = Bootstrap(opened->env, opened->status, opened->state, opened->storage, [] {
+                                    return mvcc::Store::Events();
+                                  }).open();
     if (!status.ok()) throw std::runtime_error(status.text());
     return opened;
   }
@@ -159,7 +170,7 @@ class ComponentTest : public testing::Test {
   plugin::Ref<test::LogLines> log = plugin::make<test::LogLines>();
   plugin::Ref<test::PluginHost> host = plugin::make<test::PluginHost>(files.get(), log.get());
   plugin::Ref<plugin::Engine> engine;
-  std::unique_ptr<Replica> data = open();
+  std::unique_ptr<Data> data = open();
   raft::RaftCore& raft = *data->storage.raft;
   const MemberId other = api::member_id({"http://b:1"}, data->env.options.cluster_token);
   const MemberId third = api::member_id({"http://c:1"}, data->env.options.cluster_token);

@@ -190,7 +190,7 @@ class Standby : public testing::Test, public Front, public TwoClusters {
     const size_t first = *paused = leader(kStandby);
     auto call =
         send(first, MethodId::kStandbyPromote, StandbyPromoteRequest{.ignore_clients = true}, token(first));
-    EXPECT_TRUE(wait([&] { return replica(first).state.standby.role == StandbyRole::kFencing; }));
+    EXPECT_TRUE(wait([&] { return replica(first).state().standby.role == StandbyRole::kFencing; }));
     rig.member(first).machine->pause();
     return call;
   }

@@ -191,8 +191,8 @@ class Observer : TwoClusters {
   server::ServiceContext& context() {
     return static_cast<server::Server&>(*rig.member(member_).node).context();
   }
-  bool proxies() { return replica(member_).replication.member_health->must_proxy(); }
-  bool is_standby() { return replica(member_).state.standby.is_standby(); }
+  bool proxies() { return replica(member_).replication().member_health->must_proxy(); }
+  bool is_standby() { return replica(member_).state().standby.is_standby(); }
   bool has_forwarded() {
     telemetry::MetricsWriter page;
     context().standby().write_metrics(&page);
@@ -200,8 +200,8 @@ class Observer : TwoClusters {
   }
   plugin::Ref<plugin::StreamReader> begin(const api::Method& method, const plugin::Buffer& request,
                                           plugin::ServerWriter* writer) {
-    const server::Replica& r = replica(member_);
-    const size_t barriers = r.replication.reads->size(), proposals = r.replication.proposals->size();
+    server::Server& r = replica(member_);
+    const size_t barriers = r.replication().reads->size(), proposals = r.replication().proposals->size();
     plugin::CallInfo info;
     info.method = {method.path.data(), method.path.size()};
     plugin::Ref<plugin::StreamReader> call;
@@ -209,9 +209,9 @@ class Observer : TwoClusters {
     if (!call) return call;
     call->on_message(request);
     call->on_half_close();
-    first_wait_ = r.replication.reads->size() > barriers        ? "barrier"
-                  : r.replication.proposals->size() > proposals ? "log"
-                                                                : "";
+    first_wait_ = r.replication().reads->size() > barriers        ? "barrier"
+                  : r.replication().proposals->size() > proposals ? "log"
+                                                                  : "";
     return call;
   }
 
@@ -250,7 +250,7 @@ class Observer : TwoClusters {
   void recover() {
     rig.member(member_).files->clear_faults();
     EXPECT_TRUE(wait([&] { return !proxies(); }));
-    EXPECT_LT(replica(member_).state.store().revision(), proxied_revision_);
+    EXPECT_LT(replica(member_).state().store().revision(), proxied_revision_);
   }
 
   size_t member_ = 0;

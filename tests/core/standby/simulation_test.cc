@@ -58,10 +58,10 @@ class Simulation : TwoClusters {
                        tokens_[2]);
     }
     if (dice_.below(3) != 0)
-      wait([&] { return promotion->ended || replica(first).state.standby.attempts != 0; }, kSecond);
+      wait([&] { return promotion->ended || replica(first).state().standby.attempts != 0; }, kSecond);
     for (uint64_t i = 0; i < faults; ++i) {
       rig.time.run_for(i == 0 ? dice_.below(8 * kMillisecond) : dice_.heavy(kMillisecond, 12));
-      if (i == 0) ++(*seen)["fault while " + std::string(name_of(replica(first).state.standby.role))];
+      if (i == 0) ++(*seen)["fault while " + std::string(name_of(replica(first).state().standby.role))];
       inject(static_cast<Fault>(dice_.below(kFaults)));
       pause_ns_ = 300 * kMillisecond;
     }
@@ -74,9 +74,9 @@ class Simulation : TwoClusters {
     ASSERT_TRUE(wait([&] { return promotion->ended; }, 120 * kSecond));
     if (competing) {
       ASSERT_TRUE(wait(
-          [&] { return competing->ended && replica(kRival).state.standby.role != StandbyRole::kFencing; },
+          [&] { return competing->ended && replica(kRival).state().standby.role != StandbyRole::kFencing; },
           120 * kSecond));
-      const bool has_won = replica(kRival).state.standby.role == StandbyRole::kPrimary;
+      const bool has_won = replica(kRival).state().standby.role == StandbyRole::kPrimary;
       ++(*seen)[has_won ? "rival won" : "rival lost"];
       if (has_won) return check_rival();
     }
@@ -101,7 +101,7 @@ class Simulation : TwoClusters {
     if (state().role == StandbyRole::kPrimary) return;
     ASSERT_EQ(state().role, StandbyRole::kFollowing) << state().cause;
     ASSERT_TRUE(
-        wait([&] { return !replica(leader(kSource)).state.alarms.active(api::AlarmType::kCorrupt); }));
+        wait([&] { return !replica(leader(kSource)).state().alarms.active(api::AlarmType::kCorrupt); }));
     std::string blockers = promote({.ignore_clients = true});
     if (has(blockers, "not following")) rig.time.run_for(10 * kSecond);   // its retries have backed off
     if (!blockers.empty()) blockers = promote({.ignore_clients = true});  // a dead connection is found by use
@@ -115,7 +115,7 @@ class Simulation : TwoClusters {
     is_stopped_ = true;
     ASSERT_TRUE(wait([&] { return open_calls_ == 0; }));
     EXPECT_EQ(check_history(history_, read_log(*open_watch(kRival, token(kRival)),
-                                               replica(kRival).state.store().revision())),
+                                               replica(kRival).state().store().revision())),
               "");
   }
 
@@ -232,21 +232,21 @@ class Simulation : TwoClusters {
     const int64_t last = state().promoted_revision;
     EXPECT_EQ(put(source, "k0"), 0) << "two writable clusters";
     EXPECT_TRUE(has(error, "corrupt cluster"));
-    EXPECT_EQ(replica(source).state.store().revision(), last);
+    EXPECT_EQ(replica(source).state().store().revision(), last);
     const auto hash = [&](size_t member) {
       return ask<api::HashKVResponse>(member, MethodId::kMaintenanceHashKV,
                                       api::HashKVRequest{.revision = last})
           .hash;
     };
     EXPECT_EQ(hash(source), hash(primary));
-    const lease::Lessor& leases = replica(primary).state.lessor;
+    const lease::Lessor& leases = replica(primary).state().lessor;
     for (const int64_t id : granted_) EXPECT_EQ(leases.granted_ttl(id), 1000 + id);
-    for (const int64_t id : replica(source).state.lessor.ids()) EXPECT_TRUE(leases.exists(id));
+    for (const int64_t id : replica(source).state().lessor.ids()) EXPECT_TRUE(leases.exists(id));
     EXPECT_EQ(watch ? failures_ : "", "");
     if (!watch) watch = open_watch(primary, token(primary));
-    EXPECT_EQ(check_history(history_, read_log(*watch, replica(primary).state.store().revision())), "");
+    EXPECT_EQ(check_history(history_, read_log(*watch, replica(primary).state().store().revision())), "");
     for (size_t i = 0; i < kMembers; ++i) EXPECT_EQ(rig.member(i).fatal, "");
-    for (size_t i = 0; i < kMembers; ++i) EXPECT_EQ(replica(i).env.metrics->repairs, 0u);
+    for (size_t i = 0; i < kMembers; ++i) EXPECT_EQ(replica(i).env().metrics->repairs, 0u);
   }
 
   const uint64_t seed_;

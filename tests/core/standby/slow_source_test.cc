@@ -13,7 +13,7 @@ TEST_F(Standby, FollowsASourceWhoseLoginsAreSlow) {
   // A login needs a commit.
   for (size_t i = kSource; i < kStandby; ++i) rig.member(i).disk.slow_sync_ns = 3100 * kMillisecond;
   for (size_t i = kStandby; i < kMembers; ++i) ASSERT_TRUE(rig.start(i).ok());
-  EXPECT_TRUE(wait([&] { return replica(kStandby).state.store().revision() == revision; }, 120 * kSecond));
+  EXPECT_TRUE(wait([&] { return replica(kStandby).state().store().revision() == revision; }, 120 * kSecond));
 }
 
 }  // namespace

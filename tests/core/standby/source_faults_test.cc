@@ -27,7 +27,7 @@ TEST_F(Standby, LargeRevisionsShortenTheOverlapOfAWatch) {
   }
   for (int i = 0; i < 70; ++i)
     ask<api::TxnResponse>(kStandby, MethodId::kKVTxn, api::TxnRequest{.success = {ops.data(), ops.size()}});
-  const int64_t last = replica(leader(kSource)).state.store().revision();
+  const int64_t last = replica(leader(kSource)).state().store().revision();
   for (size_t i = kStandby; i < kMembers; ++i) rig.kill(i);
   for (size_t i = kStandby; i < kMembers; ++i) ASSERT_TRUE(rig.start(i).ok());
   EXPECT_EQ(put(kStandby, "k2"), last + 1) << error;
@@ -156,7 +156,7 @@ TEST_F(Standby, AnotherStandbysPromotionStopsItAtOnceAndIsRemembered) {
   for (size_t i = 0; i < kMembers; ++i) rig.kill(i);
   for (size_t i = kStandby; i < kMembers; ++i) ASSERT_TRUE(rig.start(i).ok());
   ask<api::MoveLeaderResponse>(leader(kStandby), MethodId::kMaintenanceMoveLeader,
-                               api::MoveLeaderRequest{.targetID = replica(absent).state.membership.self});
+                               api::MoveLeaderRequest{.targetID = replica(absent).state().membership.self});
   ASSERT_EQ(leader(kStandby), absent);
   EXPECT_TRUE(has(errors_of(reader), "another standby was promoted"));
   EXPECT_TRUE(has(promote({.force = true}), "--ignore-fence"));
@@ -186,7 +186,7 @@ TEST_F(Standby, FenceThatCannotBeLiftedIsNamed) {
   const size_t source = leader(kSource);
   const auto call =
       send(kStandby, MethodId::kStandbyPromote, StandbyPromoteRequest{.ignore_clients = true}, "");
-  ASSERT_TRUE(wait([&] { return replica(source).state.alarms.active(api::AlarmType::kCorrupt); }));
+  ASSERT_TRUE(wait([&] { return replica(source).state().alarms.active(api::AlarmType::kCorrupt); }));
   cut_link();
   ASSERT_TRUE(wait([&] { return call->ended; }));
   const auto blockers = call->reply<api::StandbyResponse>(arena).blockers;

@@ -33,7 +33,7 @@ TEST_F(Standby, CopiesRevisionsLeasesCompactionAndUsers) {
   EXPECT_EQ(get(kStandby, "k5"), "v");
   rig.time.run_for(kSecond);
   expect_equal();
-  EXPECT_EQ(replica(kStandby).state.required_protocol(), peer::kStandbyVersion);
+  EXPECT_EQ(replica(kStandby).state().required_protocol(), peer::kStandbyVersion);
 }
 
 TEST_F(Standby, ForwardsWritesAndAnswersWithItsOwnHeader) {
@@ -44,13 +44,13 @@ TEST_F(Standby, ForwardsWritesAndAnswersWithItsOwnHeader) {
       member, MethodId::kKVPut, api::PutRequest{.key = "k0", .value = "new", .prev_kv = true}, "app");
   ASSERT_EQ(error, "");
   EXPECT_EQ(response.header->cluster_id, rig.member(member).node->cluster_id());
-  EXPECT_EQ(response.header->revision, replica(member).state.store().revision());
+  EXPECT_EQ(response.header->revision, replica(member).state().store().revision());
   EXPECT_EQ(response.prev_kv->value, "v");
   EXPECT_EQ(get(kSource, "k0"), "new");
   put(member, "k1", "v", 12345);
   EXPECT_TRUE(has(error, "lease not found"));
   compact(member, response.header->revision);
-  EXPECT_EQ(replica(member).state.store().compacted(), response.header->revision);
+  EXPECT_EQ(replica(member).state().store().compacted(), response.header->revision);
 
   // The source sees only root, so the standby must refuse these.
   EXPECT_EQ(put(member, "other", "v", 0, "app"), 0);
@@ -141,9 +141,9 @@ TEST_F(Standby, PromotionRefusesOtherClientsAndDryRunChangesNothing) {
   reads = false;
   rig.time.run_for(kSecond);
 
-  const Index source_log = replica(leader(kSource)).state.store().applied();
+  const Index source_log = replica(leader(kSource)).state().store().applied();
   EXPECT_EQ(promote({.dry_run = true}), "");
-  EXPECT_EQ(replica(leader(kSource)).state.store().applied(), source_log);
+  EXPECT_EQ(replica(leader(kSource)).state().store().applied(), source_log);
   EXPECT_EQ(state().role, StandbyRole::kFollowing);
 
   rig.kill(follower(kSource));
@@ -180,7 +180,7 @@ TEST_F(Standby, AnotherFenceStopsThePromotion) {
   ASSERT_TRUE(wait([&] { return call->ended; }));
   EXPECT_TRUE(has(state().cause, "CORRUPT alarm for 63"));
   rig.time.run_for(kSecond);
-  EXPECT_EQ(replica(leader(kSource)).state.alarms.get(api::AlarmType::kCorrupt).size(), 1u)
+  EXPECT_EQ(replica(leader(kSource)).state().alarms.get(api::AlarmType::kCorrupt).size(), 1u)
       << "only its own is lifted";
 }
 
@@ -188,7 +188,7 @@ TEST_F(Standby, ChangeOfUsersAbortsAndALateRequestAffectsNoLaterFence) {
   start_standby();
   size_t paused = 0;
   const auto call = pause_before_fence(&paused);
-  const uint64_t first_fence = replica(paused).state.standby.fence();
+  const uint64_t first_fence = replica(paused).state().standby.fence();
   ask<api::AuthRoleAddResponse>(kSource, MethodId::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "r"});
   rig.member(paused).machine->resume();
   ASSERT_TRUE(wait([&] { return call->ended; }));
@@ -218,7 +218,7 @@ TEST_F(Standby, DroppedEventBreaksItWhenItsKeyChangesAgain) {
   put_both("lost", "k1");
   put_both("k2", "lost");
   expect_broken("revision 4 of the source does not fit");
-  EXPECT_FALSE(replica(kStandby).state.store().get("k2"));
+  EXPECT_FALSE(replica(kStandby).state().store().get("k2"));
 }
 
 TEST_F(Standby, DroppedEventIsFoundByTheNextComparison) {
@@ -275,7 +275,7 @@ TEST_F(Standby, ForcedPromotionHoldsAPrefixAndFencesASourceThatReturns) {
   EXPECT_EQ(contents(kStandby), prefix);
   EXPECT_EQ(put(kStandby, "k3"), last + 1);
   rig.net.unblock_all();
-  ASSERT_TRUE(wait([&] { return replica(kStandby).state.standby.source_fenced; }));
+  ASSERT_TRUE(wait([&] { return replica(kStandby).state().standby.source_fenced; }));
   EXPECT_EQ(put(kSource, "k4"), 0);
 }
 
@@ -295,7 +295,7 @@ TEST_F(Standby, ForcedPromotionDoesNotAcknowledgeAWriteThatOnlyTheSourceHas) {
   for (size_t i = kStandby; i < kMembers; ++i) cut(i, i == stale ? kStandby : kSource);
   ASSERT_EQ(promote({.force = true}, first), "");
   const auto call = send(stale, MethodId::kKVPut, api::PutRequest{.key = "k1"}, "");
-  ASSERT_TRUE(wait([&] { return replica(kSource).state.store().revision() == 3; }));
+  ASSERT_TRUE(wait([&] { return replica(kSource).state().store().revision() == 3; }));
   EXPECT_EQ(put(first, "k2"), 3);
   rig.net.unblock_all();
   ASSERT_TRUE(wait([&] { return call->ended; }));
@@ -317,7 +317,7 @@ TEST_F(Standby, BumpedRevisionSurvivesARestartAndCompactsWatches) {
   rig.time.run_for(60 * kSecond);  // for the scrub
   const std::string before = contents(kStandby);
   for (size_t i = kStandby; i < kMembers; ++i) {
-    EXPECT_EQ(replica(i).env.metrics->damage_reports, 0u);
+    EXPECT_EQ(replica(i).env().metrics->damage_reports, 0u);
     rig.kill(i);
     rig.member(i).options.standby = {};
   }

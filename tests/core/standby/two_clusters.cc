@@ -61,7 +61,7 @@ void TwoClusters::start_standby(const std::string& snapshot) {
   }
   for (size_t i = kStandby; i < kMembers; ++i) require(rig.start(i).ok(), "the standby does not start");
   require(rig.run_until_ready(), "the standby is not ready");
-  const auto& first = replica(kStandby).state.standby;
+  const auto& first = replica(kStandby).state().standby;
   require(wait([&] { return first.compared_revision != 0 || first.role == StandbyRole::kBroken; }),
           "the standby does not follow\n" + rig.logs());
 }
@@ -71,7 +71,7 @@ void TwoClusters::start_rival() {
   member.options.initial_cluster = {{member.name, {member.peer_url}}};
   member.options.standby = rig.member(kStandby + 1).options.standby;
   require(rig.restore(kRival, snapshot()).ok() && rig.start(kRival).ok() &&
-              wait([&] { return replica(kRival).state.standby.compared_revision != 0; }),
+              wait([&] { return replica(kRival).state().standby.compared_revision != 0; }),
           "the rival does not follow");
 }
 
@@ -87,7 +87,7 @@ void TwoClusters::restore_source(const std::string& snapshot) {
 size_t TwoClusters::leader(size_t first) {
   const auto find = [&] { return rig.leader(first, first + 3); };
   require(wait([&] {
-            return find() < kMembers && replica(find()).replication.apply_queue->is_established_leader();
+            return find() < kMembers && replica(find()).replication().apply_queue->is_established_leader();
           }),
           "no leader");
   return find();
@@ -96,7 +96,7 @@ size_t TwoClusters::leader(size_t first) {
 bool TwoClusters::wait_for_role(StandbyRole role) {
   return wait([&] {
     for (size_t i = kStandby; i < kMembers; ++i) {
-      if (rig.member(i).running() && replica(i).state.standby.role != role) return false;
+      if (rig.member(i).running() && replica(i).state().standby.role != role) return false;
     }
     return true;
   });
@@ -169,17 +169,17 @@ std::string TwoClusters::check() {
 std::string TwoClusters::contents(size_t member) {
   ask<api::AuthStatusResponse>(member, MethodId::kAuthStatus, api::AuthStatusRequest());  // catches up
   const auto hash = ask<api::HashKVResponse>(member, MethodId::kMaintenanceHashKV, api::HashKVRequest());
-  const server::Replica& state = replica(member);
+  server::Server& state = replica(member);
   std::ostringstream text;
   text << error << "hash " << hash.hash << " at " << hash.hash_revision << " from " << hash.compact_revision;
-  for (const int64_t id : state.state.lessor.ids()) {
-    text << "\nlease " << id << " " << state.state.lessor.granted_ttl(id);
-    for (const std::string& key : *state.state.lessor.keys(id)) text << " " << key;
+  for (const int64_t id : state.state().lessor.ids()) {
+    text << "\nlease " << id << " " << state.state().lessor.granted_ttl(id);
+    for (const std::string& key : *state.state().lessor.keys(id)) text << " " << key;
   }
-  text << "\nauth " << state.state.auth.enabled() << " " << state.state.auth.revision();
-  for (const auto& [name, user] : state.state.auth.users())
+  text << "\nauth " << state.state().auth.enabled() << " " << state.state().auth.revision();
+  for (const auto& [name, user] : state.state().auth.users())
     text << "\nuser " << name << " " << user.password_hash << " " << user.roles.size();
-  for (const auto& [name, role] : state.state.auth.roles()) text << "\nrole " << name << " " << role.size();
+  for (const auto& [name, role] : state.state().auth.roles()) text << "\nrole " << name << " " << role.size();
   return text.str();
 }
 

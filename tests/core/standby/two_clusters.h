@@ -34,11 +34,11 @@ class TwoClusters {
   // Replaces the source with a cluster that is restored from the snapshot.
   void restore_source(const std::string& snapshot);
 
-  server::Replica& replica(size_t i) { return static_cast<server::Server&>(*rig.member(i).node).replica(); }
+  server::Server& replica(size_t i) { return static_cast<server::Server&>(*rig.member(i).node); }
   // Waits for one. `first`: kSource or kStandby.
   size_t leader(size_t first);
   size_t follower(size_t first) { return first + (leader(first) + 1) % 3; }
-  const server::StandbyState& state() { return replica(leader(kStandby)).state.standby; }
+  const server::StandbyState& state() { return replica(leader(kStandby)).state().standby; }
   bool wait(const std::function<bool()>& condition, uint64_t ns = 30 * kSecond) {
     return rig.time.run_until(condition, ns);
   }

@@ -203,7 +203,7 @@ class V2Cluster : public AuthTest {
 TEST_F(V2Cluster, WritesWaitUntilEveryMemberIsUpgraded) {
   const auto start_as_older_release = [&] {
     ASSERT_TRUE(rig.start(2).ok());
-    replica(2).env.newest_protocol = peer::kAuthVersion;
+    replica(2).env().newest_protocol = peer::kAuthVersion;
   };
   ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok());
   start_as_older_release();
@@ -226,13 +226,13 @@ TEST_F(V2Cluster, AMemberWithOtherKeysIsRepaired) {
   settle();
   const size_t leader = rig.leader(), follower = (leader + 1) % 3;
   // Only this member's index moves, so its records of the next write differ.
-  (void)replica(follower).state.v2.apply({.action = Action::kSet, .path = "/stray"},
-                                         [](std::string_view, std::string_view) {});
+  (void)replica(follower).state().v2.apply({.action = Action::kSet, .path = "/stray"},
+                                           [](std::string_view, std::string_view) {});
   ASSERT_EQ(set(leader, "/a"), "");
   rig.time.run_for(30 * kSecondNs);
-  EXPECT_EQ(replica(follower).env.metrics->repairs, 1u);
-  EXPECT_EQ(replica(follower).state.v2.nodes(), 1u);
-  EXPECT_EQ(replica(follower).state.v2.index(), replica(leader).state.v2.index());
+  EXPECT_EQ(replica(follower).env().metrics->repairs, 1u);
+  EXPECT_EQ(replica(follower).state().v2.nodes(), 1u);
+  EXPECT_EQ(replica(follower).state().v2.index(), replica(leader).state().v2.index());
 }
 
 TEST_F(V2Cluster, AFollowerWithAFullDiskAsksTheLeader) {
@@ -242,11 +242,11 @@ TEST_F(V2Cluster, AFollowerWithAFullDiskAsksTheLeader) {
   FaultFiles& files = *rig.member(follower).files;
   files.set_quota(files.used());
   const std::string value(8 << 10, 'v');
-  for (int i = 0; i < 1500 && !replica(follower).replication.member_health->must_proxy(); ++i)
+  for (int i = 0; i < 1500 && !replica(follower).replication().member_health->must_proxy(); ++i)
     rig.call(leader, "/etcdserverpb.KV/Put", api::PutRequest{.key = "big", .value = value});
-  ASSERT_TRUE(replica(follower).replication.member_health->must_proxy());
+  ASSERT_TRUE(replica(follower).replication().member_health->must_proxy());
   EXPECT_EQ(set(follower, "/a"), "");
-  EXPECT_EQ(replica(leader).state.v2.nodes(), 1u);
+  EXPECT_EQ(replica(leader).state().v2.nodes(), 1u);
 }
 
 // As if the member that admitted the request had not known of the directory, or of the user's roles.
@@ -260,7 +260,7 @@ TEST_F(V2Cluster, AWriteIsAuthorizedAgainWhenItIsApplied) {
     const plugin::Buffer entry =
         server::encode_entry(server::EntryKind::kV2Write, v2::encode(v2::Request{action, path}),
                              auth::encode_identity({.principal = {.name = "ann"}}));
-    EXPECT_FALSE(replica(rig.leader()).replication.proposals->propose(entry, [&](server::Outcome& outcome) {
+    EXPECT_FALSE(replica(rig.leader()).replication().proposals->propose(entry, [&](server::Outcome& outcome) {
       result = outcome.error ? outcome.error->text : "";
     }));
     EXPECT_TRUE(wait([&] { return result.has_value(); }));
@@ -270,7 +270,7 @@ TEST_F(V2Cluster, AWriteIsAuthorizedAgainWhenItIsApplied) {
   EXPECT_EQ(propose(Action::kUpdate, "/dir/own"), "");
   EXPECT_EQ(propose(Action::kSet, "/dir/other"), kDenied);
   EXPECT_EQ(propose(Action::kUpdate, "/dir"), kDenied);
-  EXPECT_EQ(replica(rig.leader()).state.v2.index(), v2::Store::kInitialIndex + 2);
+  EXPECT_EQ(replica(rig.leader()).state().v2.index(), v2::Store::kInitialIndex + 2);
 }
 
 // ---- Real members

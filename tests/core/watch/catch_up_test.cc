@@ -40,7 +40,7 @@ class CatchUp : public testing::Test {
   void write_history(int events, size_t bytes) {
     for (int i = 0; i < events; ++i) rig_.put("h" + std::to_string(i % 1000), std::string(bytes, 'h'));
     rig_.executor.advance(60 * kSecond);
-    EXPECT_EQ(static_cast<server::Server&>(rig_.node()).replica().state.store().retained_bytes(), 0u);
+    EXPECT_EQ(static_cast<server::Server&>(rig_.node()).state().store().retained_bytes(), 0u);
     rig_.executor.hold(Lane::kRead);
   }
   static Create history_from(int64_t revision) {
@@ -231,10 +231,10 @@ TEST_F(CatchUp, TheStoreIsReplacedWhileTheWatchersOfAnEndedStreamAreRemoved) {
     rig_.executor.run_until_idle();
   }
   ended.call().cancel();
-  server::Replica& replica = static_cast<server::Server&>(rig_.node()).replica();
-  while (replica.hub->watchers() == 601) ASSERT_TRUE(rig_.executor.step());
-  ASSERT_GT(replica.hub->watchers(), 1u);
-  replica.hub->replace_store(replica.state.store());
+  server::Server& replica = static_cast<server::Server&>(rig_.node());
+  while (replica.hub().watchers() == 601) ASSERT_TRUE(rig_.executor.step());
+  ASSERT_GT(replica.hub().watchers(), 1u);
+  replica.hub().replace_store(replica.state().store());
   rig_.put("k", "v");
   rig_.executor.advance(kSecond);
   EXPECT_EQ(client.events(), 1u);

@@ -75,7 +75,7 @@ TEST_F(WatchMemory, AHundredThousandIdleWatchesTakeLessThanAKilobyteEach) {
 // bytes, not in events.
 TEST_F(WatchMemory, TheWatchesOfALargeStreamAreRemovedInSlices) {
   start();
-  const watch::Hub& hub = *static_cast<server::Server&>(rig_.node()).replica().hub;
+  const watch::Hub& hub = static_cast<server::Server&>(rig_.node()).hub();
   WatchClient stays(rig_), leaves(rig_);
   stays.create({.key = "a", .range_end = "b"});
   stays.take();

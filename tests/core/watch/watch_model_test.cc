@@ -309,7 +309,7 @@ void World::step() {
 }
 
 void World::judge() {
-  ASSERT_EQ(static_cast<server::Server&>(rig_.node()).replica().hub->broken_invariant(), "");
+  ASSERT_EQ(static_cast<server::Server&>(rig_.node()).hub().broken_invariant(), "");
   while (!writes_.empty() && writes_.front().call->ended) {
     Write w = std::move(writes_.front());
     writes_.pop_front();

@@ -39,7 +39,7 @@ class AuthTest : public testing::Test {
     ASSERT_EQ(as("", Id::kAuthEnable, api::AuthEnableRequest()), "");
     root = login("root");
   }
-  server::Replica& replica(size_t i) { return static_cast<server::Server&>(*rig.member(i).node).replica(); }
+  server::Server& replica(size_t i) { return static_cast<server::Server&>(*rig.member(i).node); }
 
   CallRef open(const std::string& token, Id method) {
     CallRef call = rig.client().open(rig.member(member).client_url, api::method(method).path);
@@ -138,8 +138,8 @@ class AuthTest : public testing::Test {
   // The member catches up, and then hears nothing from the leader for less than an election timeout.
   void delay(size_t i) {
     member = rig.leader();
-    EXPECT_TRUE(
-        wait([&] { return replica(i).state.store().applied() == replica(member).state.store().applied(); }));
+    EXPECT_TRUE(wait(
+        [&] { return replica(i).state().store().applied() == replica(member).state().store().applied(); }));
     const std::string from = rig.member(member).name, to = rig.member(i).name;
     rig.net.block(from, to);
     rig.client_machine().at(rig.client_machine().clock().monotonic_ns() + kSecond / 4,
@@ -150,9 +150,9 @@ class AuthTest : public testing::Test {
     member = rig.leader();
     rig.member(i).files->set_part_quota("/wal/", rig.member(i).files->used("/wal/"));
     const std::string large(30'000, 'x');
-    for (int n = 0; n < 200 && !replica(i).replication.member_health->must_proxy(); ++n)
+    for (int n = 0; n < 200 && !replica(i).replication().member_health->must_proxy(); ++n)
       ASSERT_EQ(as(root, Id::kKVPut, api::PutRequest{.key = "fill", .value = large}), "");
-    ASSERT_TRUE(replica(i).replication.member_health->must_proxy());
+    ASSERT_TRUE(replica(i).replication().member_health->must_proxy());
   }
   // The fourth member.
   void add_member(bool is_learner) {

@@ -190,8 +190,7 @@ void Authorization::on_ended() {
 
 bool Authorization::cannot_follow(size_t member) {
   test::ClusterRig::Member& m = rig_->member(member);
-  return m.joined() &&
-         static_cast<server::Server&>(*m.node).replica().replication.member_health->must_proxy();
+  return m.joined() && static_cast<server::Server&>(*m.node).replication().member_health->must_proxy();
 }
 
 size_t Authorization::pick_member() {

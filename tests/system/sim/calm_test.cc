@@ -29,7 +29,7 @@ class Scenario {
   // What went wrong first. Empty: nothing.
   std::string run() {
     if (!start()) return "the cluster did not start";
-    const Term term = replica(0).storage.raft->term();
+    const Term term = replica(0).storage().raft->term();
     write_cold_keys();
     for (const int64_t id : {kAbandoned, kRenewed})
       call(any_member(), "Lease/LeaseGrant", api::LeaseGrantRequest{.TTL = ttl_, .ID = id});
@@ -46,13 +46,13 @@ class Scenario {
     // The time of leases stops while writes wait for more than a second.
     while (problem_.empty() && rig_.time.now() < expiry_ns + hiccups_ns_ + 2 * kSecond)
       rig_.time.run_for(100 * kMs);
-    const server::Replica& leader = replica(rig_.leader() % rig_.size());
-    if (leader.state.lessor.exists(kAbandoned)) fail("the abandoned lease lives");
-    if (!leader.state.lessor.exists(kRenewed)) fail("the renewed lease has ended");
+    server::Server& leader = replica(rig_.leader() % rig_.size());
+    if (leader.state().lessor.exists(kAbandoned)) fail("the abandoned lease lives");
+    if (!leader.state().lessor.exists(kRenewed)) fail("the renewed lease has ended");
     is_over_ = true;
     finish_calls();
     for (size_t i = 0; i < rig_.size(); ++i) {
-      if (replica(i).storage.raft->term() != term) fail("there was an election");
+      if (replica(i).storage().raft->term() != term) fail("there was an election");
     }
     // Three replays of 4,000 records at 5 ms each take a minute.
     if (!rig_.time.run_until([this] { return events_ == watches_ * light_writes_; }, 120 * kSecond))
@@ -65,7 +65,7 @@ class Scenario {
   std::string logs() const { return rig_.logs(); }
 
  private:
-  server::Replica& replica(size_t i) { return static_cast<server::Server&>(*rig_.member(i).node).replica(); }
+  server::Server& replica(size_t i) { return static_cast<server::Server&>(*rig_.member(i).node); }
   size_t any_member() {
     return dice_.chance(300'000) ? rig_.leader() % rig_.size() : dice_.below(rig_.size());
   }
@@ -148,7 +148,7 @@ class Scenario {
     const api::WatchCreateRequest create{
         .key = "cold/",
         .range_end = "m",
-        .start_revision = from != 0 ? from : replica(member).state.store().revision() + 1};
+        .start_revision = from != 0 ? from : replica(member).state().store().revision() + 1};
     api::WatchRequest request;
     request.set_create_request(&create);
     stream->send(request);

@@ -27,7 +27,7 @@ plugin::Ref<test::RemoteCall> Scene::watch(test::VirtualClient& client, size_t m
 }
 
 void Scene::write_data(size_t member) {
-  last_data_revision = replica(member).state.store().revision() + 1;
+  last_data_revision = replica(member).state().store().revision() + 1;
   constexpr size_t kPerTxn = 40;
   for (size_t n = 0; n < kDataKeys;) {
     wire::Arena arena;

@@ -39,7 +39,7 @@ class Scene {
   ~Scene() { is_over = true; }
 
   test::ClusterRig::Member& sick() { return rig.member(kSick); }
-  server::Replica& replica(size_t i) { return static_cast<server::Server&>(*rig.member(i).node).replica(); }
+  server::Server& replica(size_t i) { return static_cast<server::Server&>(*rig.member(i).node); }
   void fail(const std::string& what);
   // Unless the run is over by then.
   void after(uint64_t ns, Task task);

@@ -41,7 +41,7 @@ void revoke_lease(Scene& s, size_t client) {
 }
 
 void compact(Scene& s, size_t client) {
-  const api::CompactionRequest request{.revision = s.replica(kHealthy).state.store().revision(),
+  const api::CompactionRequest request{.revision = s.replica(kHealthy).state().store().revision(),
                                        .physical = true};
   until_done(s, client, kHealthy, "KV/Compact", request, nullptr,
              "etcdserver: mvcc: required revision has been compacted");
@@ -130,10 +130,10 @@ void replay(Scene& s, size_t client) { replay_at(s, client, kSick); }
 
 // A member with a full disk never catches up, and that is not the operation's fault.
 void await_caught_up(Scene& s, size_t member) {
-  const Index target = s.replica(kHealthy).state.store().applied();
+  const Index target = s.replica(kHealthy).state().store().applied();
   const auto has_caught_up = [&s, member, target] {
     return (member == kSick && s.has_full_disk) ||
-           (s.rig.member(member).joined() && s.replica(member).state.store().applied() >= target);
+           (s.rig.member(member).joined() && s.replica(member).state().store().applied() >= target);
   };
   when(s, has_caught_up, [&s] { ++s.ended_operations; });
 }

@@ -98,7 +98,8 @@ class Crossing {
               [](test::RemoteCall&) {});
     for (Bystander& bystander : bystanders_) bystander.start();
     run_for(kSec);
-    if (reads_engine && s_.sick().running() && s_.replica(Scene::kSick).env.metrics->store.cache_misses == 0)
+    if (reads_engine && s_.sick().running() &&
+        s_.replica(Scene::kSick).env().metrics->store.cache_misses == 0)
       s_.fail("the bystander's lists have not missed the cache");
   }
 
@@ -146,7 +147,7 @@ class Crossing {
     await_rounds();
   }
   bool proxies() {
-    return s_.sick().running() && s_.replica(Scene::kSick).replication.member_health->must_proxy();
+    return s_.sick().running() && s_.replica(Scene::kSick).replication().member_health->must_proxy();
   }
   void run_some_events() {
     const uint64_t event = s_.rig.time.events() + s_.dice.heavy(20, 6);
@@ -191,9 +192,9 @@ class Crossing {
     for (Bystander& bystander : bystanders_) bystander.stop();
     const auto agree = [&] {
       for (size_t i = 0; i < s_.rig.size(); ++i) {
-        if (!s_.rig.member(i).ready || !s_.replica(i).status.is_state_good() ||
-            s_.replica(i).state.store().engine_state() != mvcc::EngineState::kHealthy ||
-            s_.replica(i).state.store().state_hash() != s_.replica(1).state.store().state_hash())
+        if (!s_.rig.member(i).ready || !s_.replica(i).status().is_state_good() ||
+            s_.replica(i).state().store().engine_state() != mvcc::EngineState::kHealthy ||
+            s_.replica(i).state().store().state_hash() != s_.replica(1).state().store().state_hash())
           return false;
       }
       return std::ranges::all_of(bystanders_, &Bystander::is_idle);
@@ -211,9 +212,9 @@ class Crossing {
 
   // A start reads all that the engine holds, and would repair what is wrong with it.
   void check_data() {
-    const uint64_t repairs = s_.replica(Scene::kSick).env.metrics->repairs;
+    const uint64_t repairs = s_.replica(Scene::kSick).env().metrics->repairs;
     s_.interrupt(Scene::kSick, true);
-    if (s_.problem.empty() && (repairs != 0 || !s_.replica(Scene::kSick).status.is_state_good()))
+    if (s_.problem.empty() && (repairs != 0 || !s_.replica(Scene::kSick).status().is_state_good()))
       s_.fail("the member's data is damaged");
   }
 

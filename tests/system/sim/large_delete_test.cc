@@ -24,8 +24,8 @@ struct Scenario {
   }
   ~Scenario() { sites.end(); }
 
-  server::Replica& replica(size_t i) { return static_cast<server::Server&>(*rig.member(i).node).replica(); }
-  mvcc::Store& store(size_t i) { return replica(i).state.store(); }
+  server::Server& replica(size_t i) { return static_cast<server::Server&>(*rig.member(i).node); }
+  mvcc::Store& store(size_t i) { return replica(i).state().store(); }
 
   // All keys come in one revision, so that every revision has all of them or none.
   void fill() {
@@ -57,7 +57,7 @@ struct Scenario {
     if (how == 2) rig.stop(victim);
     const plugin::Status status = rig.start(victim);
     ASSERT_TRUE(status.ok()) << status.text() << rig.logs();
-    EXPECT_EQ(replica(victim).status.health(), server::StateHealth::kGood) << rig.logs();
+    EXPECT_EQ(replica(victim).status().health(), server::StateHealth::kGood) << rig.logs();
     EXPECT_TRUE(store(victim).keys() == 0 || store(victim).keys() == kKeys) << store(victim).keys();
   }
 

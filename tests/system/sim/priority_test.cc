@@ -78,7 +78,7 @@ TEST(Priorities, APreferredMemberThatKeepsCrashingCausesEverFewerTransfers) {
       ASSERT_FALSE(s.preferred_leads_within((least_s - 2) * kSecond)) << s.rig.logs();
       ASSERT_TRUE(s.preferred_leads_within(least_s * kSecond + kMinute)) << s.rig.logs();
     }
-    EXPECT_FALSE(static_cast<server::Server&>(*s.rig.member(s.other).node).replica().state.lessor.exists(7));
+    EXPECT_FALSE(static_cast<server::Server&>(*s.rig.member(s.other).node).state().lessor.exists(7));
   }
 }
 

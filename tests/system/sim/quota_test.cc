@@ -25,7 +25,7 @@ struct Scenario {
   }
   ~Scenario() { sites.end(); }
 
-  server::Replica& replica(size_t i) { return static_cast<server::Server&>(*rig.member(i).node).replica(); }
+  server::Server& replica(size_t i) { return static_cast<server::Server&>(*rig.member(i).node); }
   std::string draw_key() { return {"abc"[dice.below(3)], "xy"[dice.below(2)], "0123456789"[dice.below(10)]}; }
 
   void reload() {
@@ -56,11 +56,11 @@ struct Scenario {
       rig.client().call(url, "/etcdserverpb.KV/DeleteRange", api::DeleteRangeRequest{key, end}, kSecond);
     } else if (choice < 91) {
       rig.client().call(url, "/etcdserverpb.KV/Compact",
-                        api::CompactionRequest{replica(i).state.store().revision()}, kSecond);
+                        api::CompactionRequest{replica(i).state().store().revision()}, kSecond);
     } else if (choice < 97) {
       reload();
     } else if (down == SIZE_MAX) {
-      snapshots += replica(i).env.metrics->installed_snapshots;
+      snapshots += replica(i).env().metrics->installed_snapshots;
       rig.kill(down = i);
     }
     rig.time.run_for(dice.below(30 * kMs));

@@ -10,9 +10,7 @@ namespace {
 
 using test::ClusterRig;
 
-server::Replica& server_of(const ClusterRig::Member& m) {
-  return static_cast<server::Server&>(*m.node).replica();
-}
+server::Server& server_of(const ClusterRig::Member& m) { return static_cast<server::Server&>(*m.node); }
 
 using Load = test::Machine::Load;
 struct Resource {
@@ -31,18 +29,18 @@ constexpr Resource kResources[] = {
      500, 10},
     {"open files", [](ClusterRig::Member& m, const Load&) { return m.files->open_files(); }, 50, 12},
     {"watchers that are behind",
-     [](ClusterRig::Member& m, const Load&) { return server_of(m).hub->unsynced(); }, 100, 0},
+     [](ClusterRig::Member& m, const Load&) { return server_of(m).hub().unsynced(); }, 100, 0},
     {"running reads",
      [](ClusterRig::Member& m, const Load&) {
-       return static_cast<mvcc::StoreImpl&>(server_of(m).state.store()).parts().pins.count();
+       return static_cast<mvcc::StoreImpl&>(server_of(m).state().store()).parts().pins.count();
      },
      1'000, 0},
     {"bytes that the engine has not synced",
-     [](ClusterRig::Member& m, const Load&) { return server_of(m).state.store().retained_bytes(); },
+     [](ClusterRig::Member& m, const Load&) { return server_of(m).state().store().retained_bytes(); },
      8192 * kKiB, 64 * kKiB},
     {"bytes of the cache over its budget",
      [](ClusterRig::Member& m, const Load&) {
-       const uint64_t bytes = server_of(m).state.store().cache_bytes();
+       const uint64_t bytes = server_of(m).state().store().cache_bytes();
        return bytes - std::min(bytes, m.options.cache_bytes);
      },
      0, 0},

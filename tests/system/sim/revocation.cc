@@ -48,15 +48,15 @@ void Revocation::on_response(std::string_view bytes) {
 void Revocation::count_down(int steps) {
   test::ClusterRig::Member& member = rig_->member(member_);
   if (!member.joined()) return;
-  server::Replica& replica = static_cast<server::Server&>(*member.node).replica();
-  if (!replica.state.auth.enabled()) return;
+  server::Server& replica = static_cast<server::Server&>(*member.node);
+  if (!replica.state().auth.enabled()) return;
   if (steps != 0) {
-    member.machine->at(replica.env.now_ns() + 100 * kMillisecond,
+    member.machine->at(replica.env().now_ns() + 100 * kMillisecond,
                        scope_.guard([this, steps] { count_down(steps - 1); }));
     return;
   }
-  last_allowed_ = replica.state.store().revision();
-  ++(*counts_)[replica.replication.member_health->must_proxy()
+  last_allowed_ = replica.state().store().revision();
+  ++(*counts_)[replica.replication().member_health->must_proxy()
                    ? "auth: token revoked at a member that proxies"
                    : "auth: token revoked"];
 }

@@ -45,9 +45,9 @@ class Scenario {
   uint64_t resumed_events = 0;
 
  private:
-  server::Replica& replica(size_t i) { return static_cast<server::Server&>(*rig_.member(i).node).replica(); }
-  int64_t revision() { return replica(0).state.store().revision(); }
-  uint64_t sent_events() { return replica(0).hub->sent_events(); }
+  server::Server& replica(size_t i) { return static_cast<server::Server&>(*rig_.member(i).node); }
+  int64_t revision() { return replica(0).state().store().revision(); }
+  uint64_t sent_events() { return replica(0).hub().sent_events(); }
   // Returns the header's revision.
   template <typename Request>
   int64_t change(const std::string& method, const Request& request) {
@@ -91,7 +91,7 @@ class Scenario {
       change("KV/Put", api::PutRequest{.key = "k", .value = std::string(dice_.heavy(500, 5), 'v')});
       for (const Watch& watch : watches_) {
         if (dice_.chance(100'000)) watch.call->send(request);
-        EXPECT_EQ(replica(watch.member).hub->broken_invariant(), "");
+        EXPECT_EQ(replica(watch.member).hub().broken_invariant(), "");
       }
     }
   }

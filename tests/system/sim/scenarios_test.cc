@@ -75,12 +75,12 @@ class Scenario {
     start_writers(4, 100, 100 * kMs);
     for (int round = 0; round < 8; ++round) {
       server::LogAppender& appender =
-          *replica(round == 0 ? leader_ : dice_.below(rig_.size())).replication.appender;
+          *replica(round == 0 ? leader_ : dice_.below(rig_.size())).replication().appender;
       appender.set_directory_error(appender.directory_error().empty() ? "gone" : "");
       ASSERT_TRUE(round != 0 || wait([&] { return rig_.leader() != leader_; }));
       rig_.time.run_for(dice_.below(2 * kSecond));
     }
-    for (size_t i = 0; i < rig_.size(); ++i) replica(i).replication.appender->set_directory_error("");
+    for (size_t i = 0; i < rig_.size(); ++i) replica(i).replication().appender->set_directory_error("");
   }
 
   void lose_the_leaders_large_packets() {
@@ -106,11 +106,11 @@ class Scenario {
     isolate(follower_);
     start_writers(2, kValueBytes, 60 * kMs);
     ASSERT_TRUE(write_bytes(kRecentBytes));
-    EXPECT_GT(replica(leader_).storage.raft->log().bytes(), kRecentBytes)
+    EXPECT_GT(replica(leader_).storage().raft->log().bytes(), kRecentBytes)
         << "the follower needs these entries";
     rig_.net.unblock_all();
-    EXPECT_TRUE(wait([&] { return replica(leader_).storage.raft->log().bytes() <= kRecentBytes; }));
-    EXPECT_EQ(replica(follower_).env.metrics->installed_snapshots, 0u);
+    EXPECT_TRUE(wait([&] { return replica(leader_).storage().raft->log().bytes() <= kRecentBytes; }));
+    EXPECT_EQ(replica(follower_).env().metrics->installed_snapshots, 0u);
   }
 
   void run_hundreds_of_writers() {
@@ -118,9 +118,9 @@ class Scenario {
     rig_.member(leader_).machine->turn_ns = 500'000;
     start_writers(500, 20, 0);
     uint64_t largest_batch = 0;
-    Index last = replica(leader_).storage.raft->log().last().index;
+    Index last = replica(leader_).storage().raft->log().last().index;
     ASSERT_TRUE(wait([&] {
-      const Index before = std::exchange(last, replica(leader_).storage.raft->log().last().index);
+      const Index before = std::exchange(last, replica(leader_).storage().raft->log().last().index);
       largest_batch = std::max(largest_batch, last - before);
       return acknowledged_.size() > 2000;
     }));
@@ -131,7 +131,7 @@ class Scenario {
   }
 
  private:
-  server::Replica& replica(size_t i) { return static_cast<server::Server&>(*rig_.member(i).node).replica(); }
+  server::Server& replica(size_t i) { return static_cast<server::Server&>(*rig_.member(i).node); }
   bool wait(const std::function<bool()>& condition) { return rig_.time.run_until(condition, 90 * kSecond); }
   void isolate(size_t member) {
     for (size_t i = 0; i < rig_.size(); ++i) {
@@ -183,7 +183,8 @@ class Scenario {
       found[kv.key] = kv.mod_revision;
     }
     for (const auto& [key, revision] : acknowledged_) ASSERT_EQ(found[key], revision) << key;
-    EXPECT_EQ(replica(member).state.store().state_hash(), replica(rig_.leader()).state.store().state_hash());
+    EXPECT_EQ(replica(member).state().store().state_hash(),
+              replica(rig_.leader()).state().store().state_hash());
   }
 
   test::Dice dice_;

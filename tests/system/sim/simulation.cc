@@ -239,8 +239,8 @@ class Simulation {
     std::string violation = wait("members differ in what they have applied", 10 * kSecond, [&] {
       for (size_t i = 0; i < rig_.size(); ++i) {
         // What an engine swallowed has been found by now, and is perhaps still being replaced.
-        if (!server(i).status.is_state_good()) return false;
-        if (server(i).state.store().applied() != server(0).state.store().applied()) return false;
+        if (!server(i).status().is_state_good()) return false;
+        if (server(i).state().store().applied() != server(0).state().store().applied()) return false;
       }
       return true;
     });
@@ -281,7 +281,7 @@ class Simulation {
     return held_without_clients(rig_);
   }
 
-  server::Replica& server(size_t i) { return static_cast<server::Server&>(*rig_.member(i).node).replica(); }
+  server::Server& server(size_t i) { return static_cast<server::Server&>(*rig_.member(i).node); }
 
   struct Watched {
     uint64_t life = 0;
@@ -296,21 +296,23 @@ class Simulation {
       ClusterRig::Member& m = rig_.member(i);
       const bool its_event = rig_.time.last() == m.machine.get();
       if ((!its_event && m.starts == w.life) || !m.joined()) continue;
-      if (m.starts != std::exchange(w.life, m.starts)) w.before = raft::snapshot_of(*server(i).storage.raft);
+      if (m.starts != std::exchange(w.life, m.starts))
+        w.before = raft::snapshot_of(*server(i).storage().raft);
       if (!its_event) continue;
-      raft::RaftCore& core = *server(i).storage.raft;
+      raft::RaftCore& core = *server(i).storage().raft;
       const raft::CoreSnapshot now = raft::snapshot_of(core);
       const bool same = now.last.index == w.before.last.index && now.commit == w.before.commit &&
                         now.hard_state.term == w.before.hard_state.term && now.role == w.before.role;
       std::string found = raft::check_delta(w.before, core);
       if (found.empty() && !same) found = invariants_.observe(core);
       if (found.empty())
-        found = consensus_.observe(i, {m.starts, m.files.get(), damaged()}, core, server(i).state.membership);
+        found =
+            consensus_.observe(i, {m.starts, m.files.get(), damaged()}, core, server(i).state().membership);
       if (found.empty() && core.rebuilding() && !data_may_be_lost())
         found = "does not trust its own state, and nothing has damaged it";
       if (found.empty()) found = same_state(i, &w);
       if (found.empty()) found = too_much(m);
-      if (found.empty()) found = server(i).hub->broken_invariant();
+      if (found.empty()) found = server(i).hub().broken_invariant();
       if (!found.empty()) return m.name + ": " + found;
       w.before = now;
     }
@@ -331,7 +333,7 @@ class Simulation {
   std::string same_state(size_t i, Watched* w) {
     // What an engine swallowed, or hid when it was opened, is missing; the members find out by themselves.
     if (rig_.member(i).lies.told != 0) return "";
-    const mvcc::Store& store = server(i).state.store();
+    const mvcc::Store& store = server(i).state().store();
     const std::pair now(store.applied().value, store.state_hash());
     if (now == std::exchange(w->state, now)) return "";
     auto [at, fresh] = hashes_.try_emplace(now.first, now.second, i);
@@ -371,7 +373,7 @@ class Simulation {
     ClusterRig::Member& m = rig_.member(i);
     if (!m.joined()) return rig_.timeline.add(m.name, m.running() ? "has not joined" : "does not run");
     constexpr const char* kRoles[] = {"follower", "pre-candidate", "candidate", "leader"};
-    const raft::RaftCore& core = *server(i).storage.raft;
+    const raft::RaftCore& core = *server(i).storage().raft;
     const raft::Counters& c = core.counters();
     std::string text = kRoles[static_cast<size_t>(core.role())];
     auto add = [&](const char* name, uint64_t value) {
@@ -385,7 +387,7 @@ class Simulation {
     add("durable", core.durable_index().value);
     add("commit", core.commit_index().value);
     add("applied", core.applied_index().value);
-    add("revision", static_cast<uint64_t>(server(i).state.store().revision()));
+    add("revision", static_cast<uint64_t>(server(i).state().store().revision()));
     add("voters", core.config().voters.size());
     add("ready", m.ready);
     add("elections", c.elections_started);

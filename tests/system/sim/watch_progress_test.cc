@@ -70,7 +70,7 @@ class Scenario {
     }
     if (near_events_ < 20) fail("too few events");
     if (test::cache_misses(*rig_.member(member_).node) == 0) fail("no read has missed the cache");
-    const watch::Hub& hub = *static_cast<server::Server&>(*rig_.member(member_).node).replica().hub;
+    const watch::Hub& hub = static_cast<server::Server&>(*rig_.member(member_).node).hub();
     if (has_stalled && hub.lag_ns() < kRunNs / 2) fail("the stream that stopped reading is not behind");
     return problem_;
   }

@@ -8,7 +8,7 @@ namespace quorate::tidy {
 namespace {
 
 bool is_component(std::string_view path) {
-  for (const char* driver : {"/replica.", "/pipeline.", "/cluster."}) {
+  for (const char* driver : {"/pipeline.", "/cluster."}) {
     if (path.find(driver) != std::string_view::npos) return false;
   }
   return is_cpp(path) &&
@@ -31,7 +31,7 @@ void check_flow(const File& file, Findings* findings) {
   size_t number = 0;
   for (const std::string_view line : lines_of(code)) {
     ++number;
-    for (const char* name : {"Call", "Replica", "SocketConnection", "friend"}) {
+    for (const char* name : {"Call", "Server", "SocketConnection", "friend"}) {
       if (names(line, name))
         findings->push_back(
             {file.path, number, "components", std::string("flow control must not use ") + name});
@@ -96,13 +96,26 @@ void check_kv_handlers(const File& file, Findings* findings) {
   }
 }
 
-void check_removed_classes(const File& file, Findings* findings) {
+// See docs/adr/0051-parts-of-a-member.md.
+bool may_replace_the_store(std::string_view path) {
+  for (const char* owner : {"state/replicated_state.", "server.h", "bootstrap.", "repair."}) {
+    if (starts_with(path, std::string("core/src/server/") + owner)) return true;
+  }
+  return false;
+}
+
+void check_class_names(const File& file, Findings* findings) {
   const std::string code = code_of(file.content);
   size_t number = 0;
   for (const std::string_view line : lines_of(code)) {
     ++number;
     if (names(line, "Turns") || names(line, "Seat"))
       findings->push_back({file.path, number, "components", "use Semaphore and Permit"});
+    if (names(line, "Replica"))
+      findings->push_back({file.path, number, "components", "name the parts that the class uses"});
+    if (names(line, "ReplaceableState") && !may_replace_the_store(file.path))
+      findings->push_back(
+          {file.path, number, "components", "only Bootstrap and StateRepair replace the store"});
   }
 }
 
@@ -113,15 +126,15 @@ Findings check_components(const Tree& tree) {
   for (const File& file : tree.files) {
     if (is_cpp(file.path) && starts_with(file.path, "core/src/flow/")) check_flow(file, &findings);
     if (is_cpp(file.path)) check_owners(file, &findings);
-    if (is_cpp(file.path) && starts_with(file.path, "core/")) check_removed_classes(file, &findings);
+    if (is_cpp(file.path) && starts_with(file.path, "core/")) check_class_names(file, &findings);
     if (file.path == "core/src/server/services/kv.cc") check_kv_handlers(file, &findings);
     if (!is_component(file.path)) continue;
     const std::string code = code_of(file.content);
     size_t number = 0;
     for (const std::string_view line : lines_of(code)) {
       ++number;
-      for (const char* name :
-           {"Replica", "Pipeline", "Cluster", "Server", "friend", "replica.h", "pipeline.h", "cluster.h"}) {
+      for (const char* name : {"Replication", "Pipeline", "Cluster", "Server", "friend", "replication.h",
+                               "pipeline.h", "cluster.h"}) {
         if (names(line, name))
           findings.push_back(
               {file.path, number, "components", std::string("a component must not use ") + name});

@@ -73,7 +73,7 @@ TEST(Folders, AFolderIncludesOnlyThoseBelowIt) {
 
 TEST(Components, DoNotKnowWhatDrivesThem) {
   const char* component = "core/src/server/replication/pipeline/a.h";
-  for (const char* code : {"Replica& r;", "friend class A;", "#include \"server/replication/cluster.h\""})
+  for (const char* code : {"Replication& r;", "friend class A;", "#include \"server/replication/cluster.h\""})
     EXPECT_TRUE(refuses(check_components, component, code));
   EXPECT_TRUE(refuses(check_components, "core/src/server/leases/a.cc", "class Server;"));
   EXPECT_TRUE(accepts(check_components, component, "ClusterId id;  // of the Cluster"));
@@ -106,6 +106,12 @@ TEST(Components, HoldPermitsInOneWay) {
   for (const char* code : {"Turns turns;", "Seat seat;"})
     EXPECT_TRUE(refuses(check_components, "core/src/mvcc/a.h", code)) << code;
   EXPECT_TRUE(accepts(check_components, "core/src/mvcc/a.h", "// Turns a key into bytes."));
+}
+
+TEST(Components, NameTheirPartsAndDoNotReplaceTheStore) {
+  for (const char* code : {"Replica& r;", "ReplaceableState& state;"})
+    EXPECT_TRUE(refuses(check_components, "core/src/server/rpc/a.h", code)) << code;
+  EXPECT_TRUE(accepts(check_components, "core/src/server/repair.h", "ReplaceableState& state;"));
 }
 
 TEST(Components, OfWatchesHaveFriendsOnlyInTheirOwnFile) {

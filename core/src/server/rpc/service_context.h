@@ -12,7 +12,8 @@
 #include "quorate/options.h"
 #include "quorate/sha256.h"
 #include "runtime/scope.h"
-#include "server/member/replica.h"
+#include "server/member/raft_storage.h"
+#include "server/member/replication.h"
 #include "server/replication/slow_log.h"
 #include "server/rpc/admin.h"
 #include "server/rpc/authorizer.h"
@@ -29,10 +30,7 @@
 #include "server/rpc/stream_recheck.h"
 #include "server/rpc/write_admission.h"
 #include "telemetry/node_metrics.h"
-
-namespace quorate::watch {
-class Hub;
-}
+#include "watch/hub.h"
 
 namespace quorate::server {
 
@@ -40,7 +38,8 @@ class Standby;
 
 class ServiceContext {
  public:
-  ServiceContext(Replica& replica, HandlerTable handlers, Standby& standby);
+  ServiceContext(MemberEnv& env, const MemberStatus& status, ReplicatedState& state, RaftStorage& storage,
+                 Replication& replication, Late<watch::Hub>& hub, HandlerTable handlers, Standby& standby);
   ServiceContext(const ServiceContext&) = delete;
   ServiceContext& operator=(const ServiceContext&) = delete;
 
@@ -97,7 +96,10 @@ class ServiceContext {
 
  private:
   const Scope scope_;
-  Replica& replica_;
+  MemberEnv& env_;
+  ReplicatedState& state_;
+  RaftStorage& storage_;
+  Late<watch::Hub>& hub_;
   Standby& standby_;
   MetricsSource metrics_source_;
   HeaderWriter header_;
