@@ -28,7 +28,7 @@ constexpr uint64_t kRemovedPatience = kSecond / 2;
 Server::Server(NodeEnvironment environment, NodeOptions options, NodeEvents events)
     : events_(std::move(events)),
       env_(environment, std::move(options)),
-      context_(env_, status_, state_, storage_, replication_, hub_, handler_table(), standby_),
+      rpc_(env_, status_, state_, storage_, replication_, hub_, standby_, handler_table()),
       bootstrap_(env_, status_, state_, storage_, [this] { return store_events(); }),
       repair_(
           {env_, status_, state_, storage_.raft, storage_.wal, storage_.metadata, replication_.member_health,
@@ -105,7 +105,7 @@ Status Server::finish_open() {
 void Server::assemble() {
   const Runtime& runtime = env_.runtime;
   const NodeOptions& options = env_.options;
-  context_.init_header();
+  rpc_.init_header(state_.membership);
   env_.metrics->started_unix_ns = env_.metrics->leader_since_unix_ns = runtime.executor->clock().unix_ns();
   watch::Options watch_options{.progress_interval_ns = options.watch_progress_interval_ns,
                                .max_response_bytes = options.max_request_bytes + (512u << 10),

@@ -7,7 +7,7 @@
 //
 // The work is done by the classes that it gives those parts to:
 //
-//   Bootstrap        opens the data directory              ServiceContext   what RPC handlers use
+//   Bootstrap        opens the data directory              RpcServer        calls of clients
 //   PeerService      requests of other members             StateRepair      checks and replaces the state
 //   NodeMonitor      health checks and metrics             ReadyGate        when clients are served
 //   Standby          follows another cluster               LeaseKeeper      when leases end
@@ -31,6 +31,7 @@
 #include "server/peer_service.h"
 #include "server/ready_gate.h"
 #include "server/repair.h"
+#include "server/rpc/rpc_server.h"
 #include "server/standby/standby.h"
 #include "server/state/compactor.h"
 
@@ -109,7 +110,8 @@ class Server final : public Node {
   RaftStorage storage_;
   Replication replication_;
   Late<watch::Hub> hub_;
-  ServiceContext context_;
+  RpcServer rpc_;
+  ServiceContext& context_ = rpc_.context();
   Bootstrap bootstrap_;
   StateRepair repair_;
   ReadyGate gate_;

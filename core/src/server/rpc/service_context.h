@@ -1,19 +1,19 @@
 // Everything that the handler of an RPC may use. Raft, the log and the links to other members stay behind
 // CallRouter, Requests and Admin.
 //
-// [loop] Owned by the Server. A callback that may run after the node is gone is guarded by scope().
+// [loop] It only refers to things: the RpcServer owns it, and the classes of the RPC layer. A callback that
+// may run after the node is gone is guarded by scope().
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <string>
 
 #include "api/ids.h"
 #include "quorate/options.h"
 #include "quorate/sha256.h"
 #include "runtime/scope.h"
+#include "server/member/member_env.h"
 #include "server/member/raft_storage.h"
-#include "server/member/replication.h"
 #include "server/replication/slow_log.h"
 #include "server/rpc/admin.h"
 #include "server/rpc/authorizer.h"
@@ -29,6 +29,7 @@
 #include "server/rpc/storage_quota.h"
 #include "server/rpc/stream_recheck.h"
 #include "server/rpc/write_admission.h"
+#include "server/state/replicated_state.h"
 #include "telemetry/node_metrics.h"
 #include "watch/hub.h"
 
@@ -38,27 +39,59 @@ class Standby;
 
 class ServiceContext {
  public:
-  ServiceContext(MemberEnv& env, const MemberStatus& status, ReplicatedState& state, RaftStorage& storage,
-                 Replication& replication, Late<watch::Hub>& hub, HandlerTable handlers, Standby& standby);
+  // Writes the node's and the host's metrics.
+  using MetricsSource = std::function<void(telemetry::MetricsWriter*)>;
+  // What the RpcServer owns.
+  struct Rpc {
+    const Scope& scope;
+    MetricsSource& metrics_source;
+    const HeaderWriter& header;
+    CallRegistry& calls;
+    Limits& limits;
+    StorageQuota& storage_quota;
+    ClientLoad& load;
+    PrefixQuotas& quotas;
+    LocalReads& local_reads;
+    Authorizer& authorizer;
+    CallRouter& router;
+    Requests& requests;
+    WriteAdmission& writes;
+    Admin& admin;
+    Dispatcher& dispatcher;
+    LockCleaner& lock_cleaner;
+    StreamRecheck& recheck;
+  };
+  // What handlers may use of the member.
+  struct Member {
+    MemberEnv& env;
+    ReplicatedState& state;
+    const Late<raft::RaftCore>& raft;
+    Late<api::IdGenerator>& ids;
+    Late<watch::Hub>& hub;
+    Standby& standby;
+  };
+
+  // Its parts need not be constructed yet.
+  ServiceContext(const Rpc& rpc, const Member& member) : rpc_(rpc), member_(member) {}
   ServiceContext(const ServiceContext&) = delete;
   ServiceContext& operator=(const ServiceContext&) = delete;
 
-  Requests& requests() { return requests_; }
-  WriteAdmission& writes() { return writes_; }
-  CallRouter& router() { return router_; }
-  LocalReads& local_reads() { return local_reads_; }
-  Limits& limits() { return limits_; }
-  StorageQuota& storage_quota() { return storage_quota_; }
-  ClientLoad& load() { return load_; }
-  PrefixQuotas& quotas() { return quotas_; }
-  Admin& admin() { return admin_; }
-  Authorizer& authorizer() { return authorizer_; }
-  CallRegistry& calls() { return calls_; }
-  Dispatcher& dispatcher() { return dispatcher_; }
-  LockCleaner& lock_cleaner() { return lock_cleaner_; }
-  StreamRecheck& recheck() { return recheck_; }
-  Standby& standby() { return standby_; }
-  const Scope& scope() const { return scope_; }
+  Requests& requests() { return rpc_.requests; }
+  WriteAdmission& writes() { return rpc_.writes; }
+  CallRouter& router() { return rpc_.router; }
+  LocalReads& local_reads() { return rpc_.local_reads; }
+  Limits& limits() { return rpc_.limits; }
+  StorageQuota& storage_quota() { return rpc_.storage_quota; }
+  ClientLoad& load() { return rpc_.load; }
+  PrefixQuotas& quotas() { return rpc_.quotas; }
+  Admin& admin() { return rpc_.admin; }
+  Authorizer& authorizer() { return rpc_.authorizer; }
+  CallRegistry& calls() { return rpc_.calls; }
+  Dispatcher& dispatcher() { return rpc_.dispatcher; }
+  LockCleaner& lock_cleaner() { return rpc_.lock_cleaner; }
+  StreamRecheck& recheck() { return rpc_.recheck; }
+  Standby& standby() { return member_.standby; }
+  const Scope& scope() const { return rpc_.scope; }
 
   const Runtime& runtime() const;
   const NodeOptions& options() const;
@@ -66,10 +99,9 @@ class ServiceContext {
   AuthBackend* auth_backend() const;  // may be null
   SlowLog& slow_log();
   telemetry::NodeMetrics& metrics();
-  // Writes the node's and the host's metrics. Empty until it is set.
-  using MetricsSource = std::function<void(telemetry::MetricsWriter*)>;
-  const MetricsSource& metrics_source() const { return metrics_source_; }
-  void set_metrics_source(MetricsSource source) { metrics_source_ = std::move(source); }
+  // Empty until it is set.
+  const MetricsSource& metrics_source() const { return rpc_.metrics_source; }
+  void set_metrics_source(MetricsSource source) { rpc_.metrics_source = std::move(source); }
   api::IdGenerator& ids();
   NewSha256 new_sha256() const;  // may be null
 
@@ -86,37 +118,15 @@ class ServiceContext {
 
   // ---- Response headers
   uint64_t term() const;
-  const HeaderWriter& header() const { return header_; }
-  api::ResponseHeader make_header(int64_t revision) const { return header_.make(revision, term()); }
-  // For the Server, once the ids of the cluster and the member are known.
-  void init_header();
+  const HeaderWriter& header() const { return rpc_.header; }
+  api::ResponseHeader make_header(int64_t revision) const { return rpc_.header.make(revision, term()); }
 
   // What a client is told about a failed read of the store.
   api::RpcError to_error(mvcc::ReadError error, const std::string& text) const;
 
  private:
-  const Scope scope_;
-  MemberEnv& env_;
-  ReplicatedState& state_;
-  RaftStorage& storage_;
-  Late<watch::Hub>& hub_;
-  Standby& standby_;
-  MetricsSource metrics_source_;
-  HeaderWriter header_;
-  CallRegistry calls_;
-  Limits limits_;
-  StorageQuota storage_quota_;
-  ClientLoad load_;
-  PrefixQuotas quotas_;
-  LocalReads local_reads_;
-  Authorizer authorizer_;
-  CallRouter router_;
-  Requests requests_;
-  WriteAdmission writes_{*this};
-  Admin admin_;
-  Dispatcher dispatcher_;
-  LockCleaner lock_cleaner_{*this};
-  StreamRecheck recheck_;
+  const Rpc rpc_;
+  const Member member_;
 };
 
 // The most memory that a decoded request may take beside its bytes: an empty element of two bytes decodes to
