@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "support/manual_executor.h"
 
@@ -56,16 +57,22 @@ uint64_t FakeConnection::open_calls() const {
 FakeConnection::FakeConnection(plugin::TransportLimits limits, uint64_t id)
     : limits_(limits), loop_(std::make_unique<Loop>()) {
   open_account(kUnlimited, kUnlimited);
+  if (std::getenv("QUORATE_TRACE") != nullptr) trace_.emplace(0);
   info_.id = id;
   info_.limits = &limits_;
   info_.local_address = {"127.0.0.1:2379", 14};
   info_.remote_address = {"127.0.0.1:50000", 15};
 }
 
+void FakeConnection::record(std::string_view action, int64_t number, std::string_view bytes) {
+  if (trace_) trace_->add("session", action, std::to_string(number), bytes);
+}
+
 void FakeConnection::send(plugin::View<plugin::Buffer> bytes) noexcept {
   ++sends_;
   for (const plugin::Buffer& b : bytes) {
     outgoing_.emplace_back(b.empty() ? "" : b.chars(), b.size());
+    record("send", 0, outgoing_.back());
     outgoing_size_ += b.size();
     if (b.size() >= 4096) shared_bytes_ += b.size();
   }
@@ -73,6 +80,7 @@ void FakeConnection::send(plugin::View<plugin::Buffer> bytes) noexcept {
 }
 
 bool FakeConnection::charge(int64_t bytes) noexcept {
+  record("charge", bytes);
   charged_ += bytes;
   EXPECT_GE(charged_, 0) << "more was given back than charged";
   peak_charge_ = std::max(peak_charge_, charged_);
@@ -85,6 +93,7 @@ void* FakeConnection::query(const char* id) noexcept {
 }
 
 void FakeConnection::close(CloseMode mode) noexcept {
+  record("close", static_cast<int64_t>(mode));
   close_asked_ = true;
   if (mode == CloseMode::kAbort) aborted_ = true;
 }
@@ -97,6 +106,7 @@ bool FakeConnection::check(const Status& status) {
   in_session_ = false;
   if (status.ok()) return true;
   failure_ = status.text();
+  record("fail", 0, failure_);
   if (!closed_) lose(status.text());
   return false;
 }

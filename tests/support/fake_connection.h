@@ -4,12 +4,15 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <random>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "flow/buffer_pool.h"
 #include "quorate/plugin/transport.h"
+#include "support/trace.h"
 
 namespace quorate::test {
 
@@ -24,11 +27,23 @@ class FakeConnection final : public plugin::Counted<plugin::Connection>, private
   uint64_t now_ns() noexcept override { return now_; }
   void send(plugin::View<plugin::Buffer> bytes) noexcept override;
   uint64_t queued_bytes() noexcept override { return outgoing_size_; }
-  void request_flush() noexcept override { flush_requested_ = true; }
-  void pause_read() noexcept override { paused_ = true; }
-  void resume_read() noexcept override { paused_ = false; }
+  void request_flush() noexcept override {
+    record("request_flush");
+    flush_requested_ = true;
+  }
+  void pause_read() noexcept override {
+    record("pause_read");
+    paused_ = true;
+  }
+  void resume_read() noexcept override {
+    record("resume_read");
+    paused_ = false;
+  }
   bool is_paused() const { return paused_; }
-  void arm(uint64_t at_ns) noexcept override { armed_ = at_ns; }
+  void arm(uint64_t at_ns) noexcept override {
+    record("arm", static_cast<int64_t>(at_ns));
+    armed_ = at_ns;
+  }
   bool charge(int64_t bytes) noexcept override;
   void* query(const char* id) noexcept override;
   void close(plugin::CloseMode mode) noexcept override;
@@ -78,11 +93,13 @@ class FakeConnection final : public plugin::Counted<plugin::Connection>, private
 
  private:
   class Loop;
+  void record(std::string_view action, int64_t number = 0, std::string_view bytes = {});
   bool check(const plugin::Status& status);
   void open_account(uint64_t budget, uint64_t total_budget);
   uint64_t open_calls() const override;
   void close_as_stalled(uint64_t) override { close(plugin::CloseMode::kAbort); }
 
+  std::optional<Trace> trace_;  // of what the session asks for; only for scripts/sim-compare
   plugin::TransportLimits limits_;
   plugin::ConnectionInfo info_;
   plugin::Ref<plugin::Session> session_;
