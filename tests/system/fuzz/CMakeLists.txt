@@ -6,13 +6,13 @@ set(libraries quorate_test_mvcc quorate_test_raft quorate_test_transport quorate
 
 # What targets share with the tests of their parts. The host's reader of descriptors is compiled in: all of the host
 # would be a great deal to instrument for it.
-set(shared target.cc
+set(shared target.cc ../../plugins/transport/raw_tcp.cc
   ../../../plugins/auth-oidc/claims.cc ../../../plugins/auth-oidc/options.cc ../../../plugins/auth-oidc/token.cc
   ../../../host/loader/loader_elf.cc ../../../host/loader/loader_refusals.cc
   ../../../tools/ctl/archive/object.cc)
 list(TRANSFORM shared PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 
-quorate_add_tests(fuzz TIMEOUT 200 LIBRARIES ${libraries} DEPENDS transport-grpc transport-http)
+quorate_add_tests(fuzz TIMEOUT 200 LIBRARIES ${libraries} DEPENDS transport-grpc transport-http transport-tcp)
 list(REMOVE_ITEM shared ${CMAKE_CURRENT_SOURCE_DIR}/target.cc)
 target_sources(test_fuzz PRIVATE ${shared})
 target_include_directories(test_fuzz PRIVATE ${PROJECT_SOURCE_DIR})
@@ -32,5 +32,5 @@ if(QUORATE_FUZZ)
     target_link_libraries(fuzz_${name} PRIVATE fuzz_shared)
     add_dependencies(quorate_fuzzers fuzz_${name})
   endforeach()
-  add_dependencies(quorate_fuzzers transport-grpc transport-http)
+  add_dependencies(quorate_fuzzers transport-grpc transport-http transport-tcp)
 endif()
