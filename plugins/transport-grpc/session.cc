@@ -161,7 +161,8 @@ Status SessionCore::start() {
   rv = nghttp2_session_set_local_window_size(http2_, NGHTTP2_FLAG_NONE, 0,
                                              static_cast<int32_t>(options_.connection_window));
   if (rv != 0) return failed("open the connection's window", rv);
-  now_ = last_read_ = connection_->now_ns();
+  now_ = connection_->now_ns();
+  keep_alive_.on_read(now_);
   if (server_) known_ = NGHTTP2_CLIENT_MAGIC_LEN;
   if (limits_.handshake_timeout_ns != 0) handshake_deadline_ = now_ + limits_.handshake_timeout_ns;
   want_flush();
@@ -521,11 +522,11 @@ void SessionCore::body_paused(Call* call) {
 
 int SessionCore::frame_sent(const nghttp2_frame& frame) {
   if (paused_ != nullptr) body_paused(std::exchange(paused_, nullptr));
-  sign_of_life_.sent();
+  keep_alive_.sign_of_life().sent();
   switch (frame.hd.type) {
     case NGHTTP2_DATA:
     case NGHTTP2_HEADERS:
-      forgive_pings_ = true;
+      keep_alive_.on_served();
       noise_.give(2);  // a peer that is served answers with WINDOW_UPDATE
       // Dropping a call to free memory costs as much as resetting it.
       if (has_shed_ && server_ && frame.hd.type == NGHTTP2_HEADERS) {
@@ -615,11 +616,7 @@ Status SessionCore::eof() {
 
 // ---- Time --------------------
 
-uint64_t SessionCore::keepalive_at() const {
-  if (ping_deadline_ != 0) return ping_deadline_;
-  if (limits_.keepalive_interval_ns == 0 || !settings_seen_ || !pings_idle_peer()) return 0;
-  return last_read_ + limits_.keepalive_interval_ns;
-}
+bool SessionCore::may_ping() const { return settings_seen_ && (server_ || call_count_ != 0); }
 
 void SessionCore::arm_first(uint64_t at_ns) {
   if (at_ns == 0 || (armed_ != 0 && armed_ <= at_ns)) return;
@@ -630,7 +627,7 @@ void SessionCore::arm_first(uint64_t at_ns) {
 void SessionCore::reschedule() {
   uint64_t before = armed_;
   for (uint64_t at : {handshake_deadline_, header_deadline_, linger_deadline_, drain_deadline_,
-                      calls_deadline_, keepalive_at()}) {
+                      calls_deadline_, keep_alive_.next_ns(limits_, may_ping())}) {
     arm_first(at);
   }
   if (armed_ != before) connection_->arm(armed_);
@@ -670,13 +667,13 @@ void SessionCore::wake_for_calls(uint64_t at_ns) {
 }
 
 Status SessionCore::keepalive(uint64_t now_ns) {
-  uint64_t at = keepalive_at();
-  if (at == 0 || now_ns < at) return {};
-  if (ping_deadline_ != 0)
+  using Action = transport::KeepAlive::Action;
+  const Action action = keep_alive_.action(limits_, may_ping(), now_ns);
+  if (action == Action::kNone) return {};
+  if (action == Action::kGiveUp)
     return Status(Code::kIo, "transport-grpc: keepalive ping not acked within timeout");
   nghttp2_submit_ping(http2_, NGHTTP2_FLAG_NONE, kAlivePing);
-  ping_deadline_ = limits_.keepalive_timeout_ns == 0 ? 0 : now_ns + limits_.keepalive_timeout_ns;
-  last_read_ = now_ns;  // with no timeout configured, the next ping is an interval away
+  keep_alive_.on_ping_sent(limits_, now_ns);
   want_flush();
   return {};
 }

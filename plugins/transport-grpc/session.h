@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "call.h"
+#include "common/keep_alive.h"
 #include "field_rules.h"
 #include "options.h"
 #include "quorate/plugin/transport.h"
@@ -152,7 +153,6 @@ class SessionCore {
   // The decompressed size of the next parked message. 0: none, or core must first finish earlier requests.
   uint64_t next_parked_size();
   void deliver_parked();  // REQUIRES: next_parked_size() != 0
-  bool pings_idle_peer() const { return server_ || call_count_ != 0; }
 
   std::deque<Call*> parked_;  // calls with a large compressed message, oldest first
   Call* current_ = nullptr;   // of the frame being read
@@ -168,13 +168,12 @@ class SessionCore {
   bool draining_ = false;     // drain() was called
   bool drain_final_ = false;  // no new call can arrive
   uint64_t drain_deadline_ = 0;
-  uint64_t now_ = 0;        // at the latest entry
-  uint64_t asked_ = 0;      // calls whose requests are there
-  uint64_t in_work_ = 0;    // of them: those that core works on
-  uint64_t silent_ = 0;     // calls without a message so far
-  uint64_t requests_ = 0;   // bytes of large messages that core works on
-  uint64_t came_ = 0;       // when what is being read did
-  uint64_t last_read_ = 0;  // when something was
+  uint64_t now_ = 0;       // at the latest entry
+  uint64_t asked_ = 0;     // calls whose requests are there
+  uint64_t in_work_ = 0;   // of them: those that core works on
+  uint64_t silent_ = 0;    // calls without a message so far
+  uint64_t requests_ = 0;  // bytes of large messages that core works on
+  uint64_t came_ = 0;      // when what is being read did
 
  private:
   friend struct Callbacks;
@@ -221,7 +220,7 @@ class SessionCore {
   plugin::Status pull();
   plugin::Status failed(const char* doing, int error);
   void close_if_done();
-  uint64_t keepalive_at() const;
+  bool may_ping() const;
   plugin::Status keepalive(uint64_t now_ns);
   void arm_first(uint64_t at_ns);
 
@@ -264,12 +263,7 @@ class SessionCore {
   uint64_t header_deadline_ = 0;
   uint64_t linger_deadline_ = 0;
   uint64_t calls_deadline_ = 0;
-  uint64_t ping_deadline_ = 0;  // of the answer to our keep-alive ping
-  uint64_t last_ping_received_ = 0;
-  plugin::SignOfLife sign_of_life_;
-  bool ping_seen_ = false;
-  bool forgive_pings_ = false;  // we sent headers or data since the last ping
-  uint32_t ping_strikes_ = 0;
+  transport::KeepAlive keep_alive_;
 };
 
 inline constexpr std::string_view kOverBudget = "grpc: the connection is over its memory budget; retry";

@@ -30,7 +30,6 @@ constexpr uint32_t kSmallWindow = 1024;
 constexpr uint64_t kLasting =
     1'000'000'000;  // ns; who resets a call that old, or was answered, does not just make calls
 constexpr uint32_t kMaxFreeResets = 200'000;  // above the calls that a connection can have open
-constexpr uint32_t kMaxPingStrikes = 2;       // grpc-go's
 constexpr uint64_t kPingsWithoutCalls =
     7'200'000'000'000;  // ns between pings of a peer without calls: grpc-go's
 
@@ -55,15 +54,15 @@ Status SessionCore::data(plugin::ByteView bytes) {
 
 bool SessionCore::begin_reading() {
   if (http2_ == nullptr || closing_ || close_called_) return false;
-  now_ = came_ = last_read_ = connection_->now_ns();
-  ping_deadline_ = 0;  // whatever the peer sends shows that it lives
+  now_ = came_ = connection_->now_ns();
+  keep_alive_.on_read(now_);
   return true;
 }
 
 Status SessionCore::read(plugin::ByteView bytes) {
   // nghttp2 would take the words of another protocol for a frame that is too large, and part politely.
   constexpr uint64_t kTypeAt = 3;
-  sign_of_life_.heard(bytes.size);
+  keep_alive_.sign_of_life().heard(bytes.size);
   if (!server_ && fed_ == 0 && bytes.size > kTypeAt && bytes.data[kTypeAt] != NGHTTP2_SETTINGS)
     return Status(Code::kInvalid, "transport-grpc: the peer does not speak HTTP/2");
   for (uint64_t at = 0; at < bytes.size && !closing_; at += kSlice) {
@@ -88,7 +87,8 @@ Status SessionCore::end_reading() {
   settle();
   watch_headers();
   set_first_window();
-  if (sign_of_life_.is_due(limits_, now_)) nghttp2_submit_ping(http2_, NGHTTP2_FLAG_NONE, kAlivePing);
+  if (keep_alive_.sign_of_life().is_due(limits_, now_))
+    nghttp2_submit_ping(http2_, NGHTTP2_FLAG_NONE, kAlivePing);
   if (nghttp2_session_want_write(http2_) != 0 || nghttp2_session_want_read(http2_) == 0) want_flush();
   return {};
 }
@@ -300,8 +300,6 @@ void SessionCore::begin_work(Call* call) {
   set_in_work(call, !call->started && !call->may_wait);
 }
 
-// grpc-go's rules: a ping sooner than allowed is a strike, the third closes the connection; sending headers
-// or data forgives, because a client may ping to estimate the bandwidth.
 void SessionCore::ping_received(const nghttp2_ping& ping) {
   if ((ping.hd.flags & NGHTTP2_FLAG_ACK) != 0) {
     if (draining_ && drain_deadline_ != 0 && std::equal(kDrainPing, kDrainPing + 8, ping.opaque_data)) {
@@ -314,14 +312,7 @@ void SessionCore::ping_received(const nghttp2_ping& ping) {
   // Over TLS, etcd serves with Go's own HTTP/2, which has no such rules. noise() still cuts off a flood.
   if (connection_->info().secure != 0) return;
   uint64_t least = call_count_ == 0 ? kPingsWithoutCalls : limits_.keepalive_min_time_ns;
-  if (std::exchange(forgive_pings_, false)) {
-    ping_strikes_ = 0;
-  } else if (ping_seen_ && now_ - last_ping_received_ < least) {
-    ++ping_strikes_;
-  }
-  ping_seen_ = true;
-  last_ping_received_ = now_;
-  if (ping_strikes_ > kMaxPingStrikes) goaway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
+  if (!keep_alive_.allows_ping(least, now_)) goaway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
 }
 
 int SessionCore::stream_closed(int32_t stream_id, uint32_t error) {

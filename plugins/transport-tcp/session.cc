@@ -42,7 +42,8 @@ SessionCore::~SessionCore() {
 }
 
 void SessionCore::start() {
-  now_ = last_read_ = connection_->now_ns();
+  now_ = connection_->now_ns();
+  keep_alive_.on_read(now_);
   if (limits_.handshake_timeout_ns != 0) handshake_deadline_ = now_ + limits_.handshake_timeout_ns;
   if (!server_) want_flush();
   reschedule();
@@ -322,11 +323,7 @@ Status SessionCore::eof() {
 
 // ---- Time --------------------
 
-uint64_t SessionCore::keepalive_at() const {
-  if (ping_deadline_ != 0) return ping_deadline_;
-  if (limits_.keepalive_interval_ns == 0 || !peer_ready_ || (!server_ && call_count_ == 0)) return 0;
-  return last_read_ + limits_.keepalive_interval_ns;
-}
+bool SessionCore::may_ping() const { return peer_ready_ && (server_ || call_count_ != 0); }
 
 void SessionCore::arm_first(uint64_t at_ns) {
   if (at_ns == 0 || (armed_ != 0 && armed_ <= at_ns)) return;
@@ -336,7 +333,8 @@ void SessionCore::arm_first(uint64_t at_ns) {
 // Arms for the earliest deadline. One that moved later is noticed when the timer fires, not on every byte.
 void SessionCore::reschedule() {
   const uint64_t before = armed_;
-  for (uint64_t at : {handshake_deadline_, linger_deadline_, drain_deadline_, look_at_, keepalive_at()})
+  for (uint64_t at : {handshake_deadline_, linger_deadline_, drain_deadline_, look_at_,
+                      keep_alive_.next_ns(limits_, may_ping())})
     arm_first(at);
   if (armed_ != before) connection_->arm(armed_);
 }
@@ -367,12 +365,12 @@ Status SessionCore::timer(uint64_t now_ns) {
 }
 
 Status SessionCore::keepalive(uint64_t now_ns) {
-  const uint64_t at = keepalive_at();
-  if (at == 0 || now_ns < at) return {};
-  if (ping_deadline_ != 0) return failed(Code::kIo, "keepalive ping not acked within timeout");
+  using Action = transport::KeepAlive::Action;
+  const Action action = keep_alive_.action(limits_, may_ping(), now_ns);
+  if (action == Action::kNone) return {};
+  if (action == Action::kGiveUp) return failed(Code::kIo, "keepalive ping not acked within timeout");
   control(Type::kPing, 0, kAlivePing);
-  ping_deadline_ = limits_.keepalive_timeout_ns == 0 ? 0 : now_ns + limits_.keepalive_timeout_ns;
-  last_read_ = now_ns;  // with no timeout configured, the next ping is an interval away
+  keep_alive_.on_ping_sent(limits_, now_ns);
   return {};
 }
 

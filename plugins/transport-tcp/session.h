@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "call.h"
+#include "common/keep_alive.h"
 #include "frame_reader.h"
 #include "options.h"
 
@@ -102,9 +103,7 @@ class SessionCore {
   uint64_t held_by_reader_ = 0;  // of a frame that is not complete
   uint64_t requests_ = 0;        // of large messages that core works on
   uint64_t now_ = 0;             // at the latest entry
-  uint64_t last_read_ = 0;
-  plugin::SignOfLife sign_of_life_;
-  bool close_wanted_ = false;  // once everything is sent
+  bool close_wanted_ = false;    // once everything is sent
 
  private:
   struct Control {
@@ -140,7 +139,7 @@ class SessionCore {
   uint64_t begin_frame(Type type, uint8_t flags, uint32_t call, uint64_t length, uint32_t* crc);
   void finish_frame(uint64_t at, uint32_t crc);
   void close_if_done();
-  uint64_t keepalive_at() const;
+  bool may_ping() const;
   plugin::Status keepalive(uint64_t now_ns);
   void arm_first(uint64_t at_ns);
 
@@ -165,11 +164,7 @@ class SessionCore {
   uint64_t armed_ = 0;
   uint64_t handshake_deadline_ = 0;
   uint64_t linger_deadline_ = 0;
-  uint64_t ping_deadline_ = 0;  // of the answer to our keep-alive ping
-  uint64_t last_ping_received_ = 0;
-  bool ping_seen_ = false;
-  bool forgive_pings_ = false;  // we sent messages or ends since the last ping
-  uint32_t ping_strikes_ = 0;
+  transport::KeepAlive keep_alive_;
 };
 
 inline constexpr std::string_view kDrainPing{"qdrain\0\1", 8};

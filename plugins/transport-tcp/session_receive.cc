@@ -12,16 +12,15 @@ using plugin::EndCause;
 using plugin::Status;
 
 constexpr uint64_t kUnsettled = 64u << 10;
-constexpr uint64_t kTinyData = 32;       // bytes; smaller frames that complete no message are noise
-constexpr uint32_t kMaxPingStrikes = 2;  // as gRPC's servers
+constexpr uint64_t kTinyData = 32;  // bytes; smaller frames that complete no message are noise
 
 }  // namespace
 
 Status SessionCore::data(plugin::ByteView bytes) {
   if (!open_ || closing()) return {};
-  now_ = last_read_ = connection_->now_ns();
-  ping_deadline_ = 0;  // whatever the peer sends shows that it lives
-  sign_of_life_.heard(bytes.size);
+  now_ = connection_->now_ns();
+  keep_alive_.on_read(now_);
+  keep_alive_.sign_of_life().heard(bytes.size);
   if (!peer_ready_) {
     if (Status status = read_hello(&bytes); !status.ok() || !peer_ready_) return status;
   }
@@ -35,7 +34,7 @@ Status SessionCore::data(plugin::ByteView bytes) {
     if (held_ > charged_ + kUnsettled) settle();
   }
   settle();
-  if (!closing() && sign_of_life_.is_due(limits_, now_)) control(Type::kPing, 0, kAlivePing);
+  if (!closing() && keep_alive_.sign_of_life().is_due(limits_, now_)) control(Type::kPing, 0, kAlivePing);
   if (draining_) want_flush();
   return {};
 }
@@ -227,7 +226,6 @@ Status SessionCore::receive_reset(const Frame& frame) {
   return {};
 }
 
-// A ping sooner than allowed is a strike, the third closes the connection; sending messages forgives.
 void SessionCore::ping_received(const Frame& frame) {
   const std::string_view payload = text(frame.payload);
   if (static_cast<Type>(frame.header.type) == Type::kPong) {
@@ -239,19 +237,9 @@ void SessionCore::ping_received(const Frame& frame) {
     return;
   }
   if (!noise(1)) return;
-  if (server_ && limits_.keepalive_min_time_ns != 0) {
-    if (std::exchange(forgive_pings_, false)) {
-      ping_strikes_ = 0;
-    } else if (ping_seen_ && now_ - last_ping_received_ < limits_.keepalive_min_time_ns) {
-      ++ping_strikes_;
-    }
-    ping_seen_ = true;
-    last_ping_received_ = now_;
-    if (ping_strikes_ > kMaxPingStrikes) {
-      goaway("too many pings");
-      return;
-    }
-  }
+  if (server_ && limits_.keepalive_min_time_ns != 0 &&
+      !keep_alive_.allows_ping(limits_.keepalive_min_time_ns, now_))
+    return goaway("too many pings");
   control(Type::kPong, 0, payload);
 }
 

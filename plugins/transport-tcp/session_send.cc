@@ -44,7 +44,7 @@ void SessionCore::pull() {
     control_.clear();
     while (output.bytes() < room && !closing_ && !turns_.empty()) give_turn(turns_.front());
   }
-  if (output.bytes() != 0) sign_of_life_.sent();
+  if (output.bytes() != 0) keep_alive_.sign_of_life().sent();
   output.send(connection_.get());
 }
 
@@ -111,7 +111,7 @@ void SessionCore::give_turn(Call* call) {
   if (sent) note_sent(call);
   if (call->out.empty() && call->finishing && !call->end_sent) {
     call->end_sent = true;
-    forgive_pings_ = true;
+    keep_alive_.on_served();
     noise_.give(2);
     end_of_output(call);
   }
@@ -162,7 +162,7 @@ uint32_t SessionCore::put_message(Call* call) {
 }
 
 void SessionCore::note_sent(Call* call) {
-  forgive_pings_ = true;
+  keep_alive_.on_served();
   noise_.give(2);  // a peer that is served answers with credit
   if (call->above_mark && call->out.bytes() <= limits_.send_mark / 2) {
     call->above_mark = false;

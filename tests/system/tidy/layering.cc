@@ -112,6 +112,11 @@ Verdict judge_plugin(std::string_view plugin, const Include& inc) {
   if (starts_with(inc.name, "quorate/"))
     return starts_with(inc.name, "quorate/plugin/") ? Verdict()
                                                     : "a plugin sees of Quorate only quorate/plugin/*";
+  // See docs/adr/0052-transports-share-parts.md.
+  if (starts_with(inc.name, "common/") && plugin != "common" && !starts_with(plugin, "transport-"))
+    return "only transports use plugins/common";
+  for (std::string_view kind : {"storage-", "transport-", "auth-"})
+    if (starts_with(inc.name, kind)) return "a plugin sees nothing of another plugin";
   if (!inc.angled) {
     constexpr std::array<std::string_view, 14> kCoreFolders = {
         "base/",  "runtime/", "wire/", "api/",      "raft/",   "wal/",       "mvcc/",
@@ -238,7 +243,7 @@ std::vector<std::string> include_roots(std::string_view path) {
   if (starts_with(path, "plugins/")) {
     std::string_view rest = path.substr(8);
     std::string plugin = "plugins/" + std::string(rest.substr(0, rest.find('/')));
-    return {"core/include", plugin, plugin + "/src"};
+    return {"core/include", plugin, plugin + "/src", "plugins"};
   }
   if (starts_with(path, "core/")) return {"core/include", "core/src"};
   if (starts_with(path, "host/")) return {"core/include", "core/src", "host", ""};

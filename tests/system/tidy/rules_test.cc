@@ -188,6 +188,14 @@ TEST(Layering, APluginSeesTheSdkAndItsBackend) {
   EXPECT_TRUE(refuses(check_layering, grpc, "#include <boost/asio.hpp>\n"));
 }
 
+TEST(Layering, OnlyTransportsShareTheCommonFolder) {
+  EXPECT_TRUE(accepts(check_layering, "plugins/transport-tcp/a.h", "#include \"common/deadlines.h\""));
+  EXPECT_TRUE(refuses(check_layering, "plugins/storage-lmdb/a.h", "#include \"common/deadlines.h\""));
+  for (const char* line :
+       {"#include \"transport-tcp/call.h\"", "#include \"base/assert.h\"", "#include <nghttp2/nghttp2.h>"})
+    EXPECT_TRUE(refuses(check_layering, "plugins/common/a.h", line)) << line;
+}
+
 TEST(Layering, TheHostAndTheToolsKeepToTheirLibraries) {
   EXPECT_TRUE(
       accepts(check_layering, "host/src/main.cc", "#include <boost/asio.hpp>\n#include <toml++/toml.h>\n"));

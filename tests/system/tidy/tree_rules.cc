@@ -91,6 +91,7 @@ std::set<std::string> plugin_folders(const Tree& tree) {
     size_t end = file.path.find('/', 8);
     if (end != std::string::npos) folders.insert(file.path.substr(0, end));
   }
+  folders.erase("plugins/common");
   return folders;
 }
 
