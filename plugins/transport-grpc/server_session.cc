@@ -712,7 +712,7 @@ void ServerSession::drain() noexcept {
   draining_ = true;
   nghttp2_submit_shutdown_notice(http2_);
   nghttp2_submit_ping(http2_, NGHTTP2_FLAG_NONE, kDrainPing);
-  drain_deadline_ = connection_->now_ns() + kDrainWait;
+  deadlines_.set(Deadline::kDrain, connection_->now_ns() + kDrainWait);
   reschedule();
   want_flush();
 }

@@ -164,7 +164,8 @@ Status SessionCore::start() {
   now_ = connection_->now_ns();
   keep_alive_.on_read(now_);
   if (server_) known_ = NGHTTP2_CLIENT_MAGIC_LEN;
-  if (limits_.handshake_timeout_ns != 0) handshake_deadline_ = now_ + limits_.handshake_timeout_ns;
+  if (limits_.handshake_timeout_ns != 0)
+    deadlines_.set(Deadline::kHandshake, now_ + limits_.handshake_timeout_ns);
   want_flush();
   reschedule();
   return {};
@@ -592,7 +593,7 @@ void SessionCore::goaway(uint32_t error, std::string_view why) {
   closing_ = true;
   nghttp2_submit_goaway(http2_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(http2_), error,
                         reinterpret_cast<const uint8_t*>(why.data()), why.size());
-  linger_deadline_ = now_ + kLinger;
+  deadlines_.set(Deadline::kLinger, now_ + kLinger);
   want_flush();
   reschedule();
 }
@@ -618,51 +619,31 @@ Status SessionCore::eof() {
 
 bool SessionCore::may_ping() const { return settings_seen_ && (server_ || call_count_ != 0); }
 
-void SessionCore::arm_first(uint64_t at_ns) {
-  if (at_ns == 0 || (armed_ != 0 && armed_ <= at_ns)) return;
-  armed_ = at_ns;
-}
-
-// Arms for the earliest deadline. One that moved later is noticed when the timer fires, not on every byte.
-void SessionCore::reschedule() {
-  uint64_t before = armed_;
-  for (uint64_t at : {handshake_deadline_, header_deadline_, linger_deadline_, drain_deadline_,
-                      calls_deadline_, keep_alive_.next_ns(limits_, may_ping())}) {
-    arm_first(at);
-  }
-  if (armed_ != before) connection_->arm(armed_);
-}
+void SessionCore::reschedule() { deadlines_.arm(*connection_, keep_alive_.next_ns(limits_, may_ping())); }
 
 Status SessionCore::timer(uint64_t now_ns) {
   if (http2_ == nullptr || close_called_) return {};
   now_ = now_ns;
-  armed_ = 0;
-  auto due = [&](uint64_t at) { return at != 0 && now_ns >= at; };
-  if (due(handshake_deadline_))
+  deadlines_.on_fired();
+  if (deadlines_.is_due(Deadline::kHandshake, now_ns))
     return Status(Code::kIo, "transport-grpc: timeout waiting for the HTTP/2 preface");
-  if (due(header_deadline_))
+  if (deadlines_.is_due(Deadline::kHeaders, now_ns))
     return Status(Code::kIo, "transport-grpc: timeout waiting for the end of the headers");
-  if (due(linger_deadline_)) {
+  if (deadlines_.is_due(Deadline::kLinger, now_ns)) {
     close_called_ = true;
     connection_->close(CloseMode::kAbort);
     return {};
   }
-  if (due(drain_deadline_)) {
-    drain_deadline_ = 0;
-    drain_step();
-  }
+  if (deadlines_.clear_if_due(Deadline::kDrain, now_ns)) drain_step();
   Status status = keepalive(now_ns);
-  if (status.ok() && due(calls_deadline_)) {
-    calls_deadline_ = 0;
-    status = next_calls();
-  }
+  if (status.ok() && deadlines_.clear_if_due(Deadline::kNextCalls, now_ns)) status = next_calls();
   reschedule();
   return status;
 }
 
 void SessionCore::wake_for_calls(uint64_t at_ns) {
-  if (calls_deadline_ != 0 && calls_deadline_ <= at_ns) return;
-  calls_deadline_ = at_ns;
+  if (deadlines_.is_due(Deadline::kNextCalls, at_ns)) return;
+  deadlines_.set(Deadline::kNextCalls, at_ns);
   reschedule();
 }
 

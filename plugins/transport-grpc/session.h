@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "call.h"
+#include "common/deadlines.h"
 #include "common/keep_alive.h"
 #include "field_rules.h"
 #include "options.h"
@@ -92,6 +93,8 @@ class SessionCore {
   plugin::Connection* connection() { return connection_.get(); }
 
  protected:
+  enum class Deadline : uint8_t { kHandshake, kHeaders, kLinger, kDrain, kNextCalls, kCount };
+
   SessionCore(plugin::Connection* connection, const Options& options, bool server);
   ~SessionCore();
   SessionCore(const SessionCore&) = delete;
@@ -167,7 +170,7 @@ class SessionCore {
   uint32_t most_calls_ = 0;   // as the client was told last
   bool draining_ = false;     // drain() was called
   bool drain_final_ = false;  // no new call can arrive
-  uint64_t drain_deadline_ = 0;
+  transport::Deadlines<Deadline> deadlines_;
   uint64_t now_ = 0;       // at the latest entry
   uint64_t asked_ = 0;     // calls whose requests are there
   uint64_t in_work_ = 0;   // of them: those that core works on
@@ -222,7 +225,6 @@ class SessionCore {
   void close_if_done();
   bool may_ping() const;
   plugin::Status keepalive(uint64_t now_ns);
-  void arm_first(uint64_t at_ns);
 
   plugin::TokenBucket resets_;
   plugin::TokenBucket noise_;
@@ -258,11 +260,6 @@ class SessionCore {
   bool header_frame_ = false;  // the latest frame is part of a header block
   bool more_headers_ = false;  // and not its last
 
-  uint64_t armed_ = 0;
-  uint64_t handshake_deadline_ = 0;
-  uint64_t header_deadline_ = 0;
-  uint64_t linger_deadline_ = 0;
-  uint64_t calls_deadline_ = 0;
   transport::KeepAlive keep_alive_;
 };
 

@@ -97,11 +97,11 @@ Status SessionCore::end_reading() {
 // for that is far over the limit: nghttp2 holds a field of up to 200 KB before it shows it (RFC 9113 10.5.1).
 void SessionCore::watch_headers() {
   if (!is_inside_headers()) {
-    header_deadline_ = 0;
+    deadlines_.clear(Deadline::kHeaders);
   } else if (limits_.max_header_bytes != 0 && block_bytes_ / 3 > limits_.max_header_bytes / 2) {
     goaway(NGHTTP2_ENHANCE_YOUR_CALM, "header_block_too_large");
-  } else if (header_deadline_ == 0 && limits_.handshake_timeout_ns != 0) {
-    header_deadline_ = now_ + limits_.handshake_timeout_ns;
+  } else if (!deadlines_.is_set(Deadline::kHeaders) && limits_.handshake_timeout_ns != 0) {
+    deadlines_.set(Deadline::kHeaders, now_ + limits_.handshake_timeout_ns);
     reschedule();
   }
 }
@@ -272,7 +272,7 @@ int SessionCore::frame_received(const nghttp2_frame& frame) {
     case NGHTTP2_SETTINGS:
       if ((frame.hd.flags & NGHTTP2_FLAG_ACK) != 0 || settings_seen_) break;
       settings_seen_ = true;
-      handshake_deadline_ = 0;
+      deadlines_.clear(Deadline::kHandshake);
       peer_ready();
       reschedule();
       break;
@@ -302,8 +302,9 @@ void SessionCore::begin_work(Call* call) {
 
 void SessionCore::ping_received(const nghttp2_ping& ping) {
   if ((ping.hd.flags & NGHTTP2_FLAG_ACK) != 0) {
-    if (draining_ && drain_deadline_ != 0 && std::equal(kDrainPing, kDrainPing + 8, ping.opaque_data)) {
-      drain_deadline_ = 0;
+    if (draining_ && deadlines_.is_set(Deadline::kDrain) &&
+        std::equal(kDrainPing, kDrainPing + 8, ping.opaque_data)) {
+      deadlines_.clear(Deadline::kDrain);
       drain_step();
     }
     return;

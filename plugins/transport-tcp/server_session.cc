@@ -104,8 +104,8 @@ Status ServerSession::data(plugin::ByteView bytes) {
 
 void ServerSession::limit_unfinished() {
   set_in_turn(intake_->holds(this, unasked_ + held_by_reader_ + requests_, is_proven_, now_));
-  if (is_in_turn_ || look_at_ != 0) return;
-  look_at_ = now_ + plugin::Intake::kPause;
+  if (is_in_turn_ || deadlines_.is_set(Deadline::kLook)) return;
+  deadlines_.set(Deadline::kLook, now_ + plugin::Intake::kPause);
   reschedule();
 }
 
@@ -263,7 +263,7 @@ void ServerSession::drain() noexcept {
   }
   say_goaway(UINT32_MAX, 0, {});
   control(Type::kPing, 0, kDrainPing);
-  drain_deadline_ = connection_->now_ns() + kDrainWait;
+  deadlines_.set(Deadline::kDrain, connection_->now_ns() + kDrainWait);
   reschedule();
 }
 

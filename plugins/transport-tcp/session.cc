@@ -44,7 +44,8 @@ SessionCore::~SessionCore() {
 void SessionCore::start() {
   now_ = connection_->now_ns();
   keep_alive_.on_read(now_);
-  if (limits_.handshake_timeout_ns != 0) handshake_deadline_ = now_ + limits_.handshake_timeout_ns;
+  if (limits_.handshake_timeout_ns != 0)
+    deadlines_.set(Deadline::kHandshake, now_ + limits_.handshake_timeout_ns);
   if (!server_) want_flush();
   reschedule();
 }
@@ -281,7 +282,7 @@ void SessionCore::goaway(std::string_view why) {
   plugin::log_close(connection_.get(), "transport-tcp: " + std::string(why));
   if (server_) say_goaway(last_id_, kGrpcResourceExhausted, why);
   want_flush();
-  linger_deadline_ = now_ + kLinger;
+  deadlines_.set(Deadline::kLinger, now_ + kLinger);
   reschedule();
 }
 
@@ -325,40 +326,22 @@ Status SessionCore::eof() {
 
 bool SessionCore::may_ping() const { return peer_ready_ && (server_ || call_count_ != 0); }
 
-void SessionCore::arm_first(uint64_t at_ns) {
-  if (at_ns == 0 || (armed_ != 0 && armed_ <= at_ns)) return;
-  armed_ = at_ns;
-}
-
-// Arms for the earliest deadline. One that moved later is noticed when the timer fires, not on every byte.
-void SessionCore::reschedule() {
-  const uint64_t before = armed_;
-  for (uint64_t at : {handshake_deadline_, linger_deadline_, drain_deadline_, look_at_,
-                      keep_alive_.next_ns(limits_, may_ping())})
-    arm_first(at);
-  if (armed_ != before) connection_->arm(armed_);
-}
+void SessionCore::reschedule() { deadlines_.arm(*connection_, keep_alive_.next_ns(limits_, may_ping())); }
 
 Status SessionCore::timer(uint64_t now_ns) {
   if (!open_ || close_called_) return {};
   now_ = now_ns;
-  armed_ = 0;
-  if (peer_ready_) handshake_deadline_ = 0;
-  auto due = [&](uint64_t at) { return at != 0 && now_ns >= at; };
-  if (due(handshake_deadline_)) return failed(Code::kIo, "timeout waiting for the peer's hello");
-  if (due(linger_deadline_)) {
+  deadlines_.on_fired();
+  if (peer_ready_) deadlines_.clear(Deadline::kHandshake);
+  if (deadlines_.is_due(Deadline::kHandshake, now_ns))
+    return failed(Code::kIo, "timeout waiting for the peer's hello");
+  if (deadlines_.is_due(Deadline::kLinger, now_ns)) {
     close_called_ = true;
     connection_->close(CloseMode::kAbort);
     return {};
   }
-  if (due(drain_deadline_)) {
-    drain_deadline_ = 0;
-    drain_step();
-  }
-  if (due(look_at_)) {
-    look_at_ = 0;
-    look();
-  }
+  if (deadlines_.clear_if_due(Deadline::kDrain, now_ns)) drain_step();
+  if (deadlines_.clear_if_due(Deadline::kLook, now_ns)) look();
   Status status = keepalive(now_ns);
   reschedule();
   return status;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "call.h"
+#include "common/deadlines.h"
 #include "common/keep_alive.h"
 #include "frame_reader.h"
 #include "options.h"
@@ -42,6 +43,8 @@ class SessionCore {
   const plugin::TransportLimits& limits() const { return limits_; }
 
  protected:
+  enum class Deadline : uint8_t { kHandshake, kLinger, kDrain, kLook, kCount };
+
   SessionCore(plugin::Connection* connection, const Options& options, bool server);
   ~SessionCore();
   SessionCore(const SessionCore&) = delete;
@@ -59,7 +62,7 @@ class SessionCore {
   virtual bool take_turn(Call* call) = 0;      // puts its block out; false: it has to wait for a slot
   virtual void end_of_output(Call* call) = 0;  // all its messages are sent: HALF_CLOSE or FINISH
   virtual void drain_step() {}                 // the answer to the ping of a drain, or its time limit
-  virtual void look() {}                       // look_at_ has come
+  virtual void look() {}                       // Deadline::kLook has come
 
   void link(Call* call);
   void detach(Call* call);
@@ -97,8 +100,7 @@ class SessionCore {
   plugin::TokenBucket resets_;
   bool draining_ = false;     // drain() was called
   bool drain_final_ = false;  // no new call can arrive
-  uint64_t drain_deadline_ = 0;
-  uint64_t look_at_ = 0;
+  transport::Deadlines<Deadline> deadlines_;
   uint64_t unasked_ = 0;         // what has come of messages that core does not have yet, by all calls
   uint64_t held_by_reader_ = 0;  // of a frame that is not complete
   uint64_t requests_ = 0;        // of large messages that core works on
@@ -141,7 +143,6 @@ class SessionCore {
   void close_if_done();
   bool may_ping() const;
   plugin::Status keepalive(uint64_t now_ns);
-  void arm_first(uint64_t at_ns);
 
   plugin::TokenBucket noise_;
   FrameReader reader_;
@@ -161,9 +162,6 @@ class SessionCore {
   bool closing_ = false;  // our GOAWAY is the last thing we say
   bool close_called_ = false;
 
-  uint64_t armed_ = 0;
-  uint64_t handshake_deadline_ = 0;
-  uint64_t linger_deadline_ = 0;
   transport::KeepAlive keep_alive_;
 };
 

@@ -49,7 +49,7 @@ Status SessionCore::read_hello(plugin::ByteView* bytes) {
   std::string why;
   if (!decode_hello(hello_, !server_, &peer_, &why)) return failed(Code::kInvalid, why);
   peer_ready_ = true;
-  handshake_deadline_ = 0;
+  deadlines_.clear(Deadline::kHandshake);
   want_flush();
   peer_ready();
   reschedule();
@@ -230,8 +230,8 @@ void SessionCore::ping_received(const Frame& frame) {
   const std::string_view payload = text(frame.payload);
   if (static_cast<Type>(frame.header.type) == Type::kPong) {
     noise(1);
-    if (draining_ && drain_deadline_ != 0 && payload == kDrainPing) {
-      drain_deadline_ = 0;
+    if (draining_ && deadlines_.is_set(Deadline::kDrain) && payload == kDrainPing) {
+      deadlines_.clear(Deadline::kDrain);
       drain_step();
     }
     return;

@@ -1,7 +1,9 @@
 // The parts that both transports share, without a session.
 #include <gtest/gtest.h>
 
+#include "common/deadlines.h"
 #include "common/keep_alive.h"
+#include "support/fake_connection.h"
 
 namespace quorate::transport::parts_test {
 namespace {
@@ -28,6 +30,26 @@ TEST(KeepAlive, RefusesTheThirdEarlyPingUnlessThePeerWasServed) {
   for (uint64_t now_ns = 3; now_ns < 6; ++now_ns) EXPECT_TRUE(keep_alive.allows_ping(10, now_ns));
   EXPECT_TRUE(keep_alive.allows_ping(10, 15));
   EXPECT_FALSE(keep_alive.allows_ping(10, 16));
+}
+
+TEST(Deadlines, MoveTheTimerOnlyEarlier) {
+  enum class Kind : uint8_t { kFirst, kSecond, kCount };
+  const auto connection = plugin::make<test::FakeConnection>();
+  Deadlines<Kind> deadlines;
+  deadlines.arm(*connection, 0);
+  EXPECT_EQ(connection->armed(), 0u);
+  deadlines.set(Kind::kSecond, 50);
+  deadlines.arm(*connection, 70);
+  EXPECT_EQ(connection->armed(), 50u);
+  deadlines.set(Kind::kSecond, 60);
+  deadlines.arm(*connection, 70);
+  EXPECT_EQ(connection->armed(), 50u);
+  deadlines.on_fired();
+  EXPECT_FALSE(deadlines.clear_if_due(Kind::kSecond, 50));
+  deadlines.arm(*connection, 70);
+  EXPECT_EQ(connection->armed(), 60u);
+  EXPECT_TRUE(deadlines.clear_if_due(Kind::kSecond, 60));
+  EXPECT_FALSE(deadlines.is_due(Kind::kFirst, 60) || deadlines.is_set(Kind::kSecond));
 }
 
 }  // namespace
