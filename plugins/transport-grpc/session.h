@@ -18,6 +18,7 @@
 
 #include "call.h"
 #include "common/deadlines.h"
+#include "common/deferred_calls.h"
 #include "common/keep_alive.h"
 #include "field_rules.h"
 #include "options.h"
@@ -239,8 +240,7 @@ class SessionCore {
   std::deque<Call*> wait_for_room_;  // calls with a large message that is not, the longest waiting first
   uint32_t first_window_ = 0;        // of a call, as the peer was told last
   uint64_t late_ = 0;                // bytes that may still come for calls that have ended here
-  std::vector<Call*> deferred_;
-  std::vector<Call*> running_;
+  transport::DeferredCalls<Call> deferred_;
   plugin::Output* output_ = nullptr;  // during pull()
   uint64_t pull_room_ = 0;
   bool socket_is_full_ = false;

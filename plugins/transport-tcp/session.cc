@@ -91,11 +91,7 @@ void SessionCore::detach(Call* call) {
   held_ -= std::exchange(call->accounted, 0);
   unasked_ -= std::exchange(call->unasked, 0);
   set_request(call, 0);
-  if (call->in_deferred_list) {
-    std::replace(deferred_.begin(), deferred_.end(), call, static_cast<Call*>(nullptr));
-    std::replace(running_.begin(), running_.end(), call, static_cast<Call*>(nullptr));
-    call->in_deferred_list = false;
-  }
+  deferred_.remove(*call);
   if (last_grown_ == call) last_grown_ = nullptr;
   if (call->id != 0) table_.erase(call->id);
   detached(call);
@@ -245,30 +241,20 @@ void SessionCore::want_flush() {
 }
 
 void SessionCore::defer(Call* call) {
-  if (!call->in_deferred_list) {
-    call->in_deferred_list = true;
-    deferred_.push_back(call);
-  }
+  deferred_.add(*call);
   want_flush();
 }
 
 void SessionCore::run_deferred() {
-  if (deferred_.empty()) return;
-  running_.swap(deferred_);
-  for (size_t i = 0; i < running_.size(); ++i) {
-    Call* call = running_[i];
-    if (call == nullptr) continue;
-    call->in_deferred_list = false;
+  deferred_.run([this](Call* call) {
     if (call->has_local_end) {
       end(call, call->local_cause, call->local_code, call->local_text);
-      detach(call);
-      continue;
+      return detach(call);
     }
     const bool writable = std::exchange(call->wants_writable, false);
     if (writable && call->reader != nullptr) call->reader->on_writable();
     if (std::exchange(call->wants_pump, false)) pump(call);
-  }
-  running_.clear();
+  });
 }
 
 // ---- Closing --------------------

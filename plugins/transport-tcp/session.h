@@ -13,6 +13,7 @@
 
 #include "call.h"
 #include "common/deadlines.h"
+#include "common/deferred_calls.h"
 #include "common/keep_alive.h"
 #include "frame_reader.h"
 #include "options.h"
@@ -150,8 +151,7 @@ class SessionCore {
   uint64_t hello_size_ = 0;
   std::vector<Control> control_;
   uint64_t control_calls_ = 0;  // the most open calls since control_ was last empty
-  std::vector<Call*> deferred_;
-  std::vector<Call*> running_;
+  transport::DeferredCalls<Call> deferred_;
   Call* last_grown_ = nullptr;  // what to shed when the budget is exceeded
   uint32_t sent_frames_ = 0;
   uint64_t held_ = 0;  // by all calls, and how much of that is charged

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "common/deadlines.h"
+#include "common/deferred_calls.h"
 #include "common/keep_alive.h"
 #include "support/fake_connection.h"
 
@@ -50,6 +51,26 @@ TEST(Deadlines, MoveTheTimerOnlyEarlier) {
   EXPECT_EQ(connection->armed(), 60u);
   EXPECT_TRUE(deadlines.clear_if_due(Kind::kSecond, 60));
   EXPECT_FALSE(deadlines.is_due(Kind::kFirst, 60) || deadlines.is_set(Kind::kSecond));
+}
+
+struct FakeCall {
+  bool in_deferred_list = false;
+  uint64_t accounted = 0, unasked = 0;
+};
+
+TEST(DeferredCalls, MayBeRemovedAndAddedWhileTheyRun) {
+  FakeCall first, second, third;
+  DeferredCalls<FakeCall> deferred;
+  for (FakeCall* call : {&first, &second, &first, &third}) deferred.add(*call);
+  std::vector<FakeCall*> visited;
+  deferred.run([&](FakeCall* call) {
+    visited.push_back(call);
+    deferred.remove(second);
+    deferred.add(first);
+  });
+  EXPECT_EQ(visited, (std::vector{&first, &third}));
+  deferred.run([&](FakeCall* call) { visited.push_back(call); });
+  EXPECT_EQ(visited, (std::vector{&first, &third, &first}));
 }
 
 }  // namespace
