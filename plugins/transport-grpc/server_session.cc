@@ -331,7 +331,7 @@ Status ServerSession::data(plugin::ByteView bytes) {
 
 // What may be read now has been.
 Status ServerSession::passed() {
-  keep_raw(gate_.memory());
+  ledger_.set_raw(gate_.memory());
   waiting_.set(gate_.memory());
   limit_waiting();
   limit_unfinished();
@@ -458,7 +458,7 @@ void ServerSession::drop_unfinished() {
 void ServerSession::turn_away() {
   log_goaway(NGHTTP2_NO_ERROR, "the client sends calls and does not read the responses");
   gate_.refuse();
-  keep_raw(0);
+  ledger_.set_raw(0);
   waiting_.set(0);
   draining_ = drain_final_ = true;
   nghttp2_submit_goaway(http2_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(http2_),

@@ -26,9 +26,9 @@ using plugin::Status;
 constexpr size_t kMaxOutboundAcks = 1000;
 constexpr size_t kMaxSettings = 32;
 constexpr size_t kMaxContinuations = 8;
-constexpr size_t kMaxSentHeaders = 128u << 10;   // bytes; a proxied call may carry all of a client's metadata
-constexpr uint64_t kUnchargedOutput = 8u << 10;  // bytes of answers that may wait for the flush to be charged
-constexpr uint64_t kLinger = 1'000'000'000;      // ns, for our GOAWAY to leave before the connection is cut
+constexpr size_t kMaxSentHeaders = 128u << 10;  // bytes; a proxied call may carry all of a client's metadata
+constexpr int64_t kUnchargedOutput = 8 << 10;   // bytes of answers that may wait for the flush to be charged
+constexpr uint64_t kLinger = 1'000'000'000;     // ns, for our GOAWAY to leave before the connection is cut
 
 // One per loop: empty between flushes, so that idle connections keep no buffers.
 plugin::Output& thread_output() {
@@ -182,7 +182,7 @@ void SessionCore::closed(const Status& why) {
   }
   nghttp2_session_del(http2_);
   http2_ = nullptr;
-  keep_raw(0);
+  ledger_.set_raw(0);
   settle();
   connection_.reset();
 }
@@ -217,12 +217,10 @@ void SessionCore::detach(Call* call) {
   set_request(call, 0);
   call->session = nullptr;
   --call_count_;
-  held_ -= std::exchange(call->accounted, 0);
-  unasked_ -= std::exchange(call->unasked, 0);
+  ledger_.remove(*call);
   deferred_.remove(*call);
   if (current_ == call) current_ = nullptr;
   if (paused_ == call) paused_ = nullptr;
-  if (last_grown_ == call) last_grown_ = nullptr;
   call->in.reset();
   call->out.clear();
   if (!recycle(call)) call->release_call();
@@ -250,27 +248,16 @@ void SessionCore::end(Call* call, EndCause cause, uint32_t code, std::string_vie
 void SessionCore::account(Call* call) {
   const uint64_t unasked = call->shed ? 0 : kCallCost + memory_of_fields(call) + call->in.memory();
   const uint64_t now = unasked + (call->shed ? 0 : call->out.bytes());
-  unasked_ += unasked - std::exchange(call->unasked, unasked);
-  if (now == call->accounted) return;
-  if (now > call->accounted) last_grown_ = call;
-  held_ += now - call->accounted;
-  call->accounted = now;
-}
-
-void SessionCore::keep_raw(uint64_t bytes) {
-  held_ += bytes - raw_;
-  unasked_ += bytes - raw_;
-  raw_ = bytes;
+  ledger_.set(*call, now, unasked);
 }
 
 // Tells the host what the peer makes us hold; over the budget the call that grew last has to go.
 void SessionCore::settle() {
-  if (held_ == charged_) return;
-  auto delta = static_cast<int64_t>(held_ - charged_);
-  charged_ = held_;
-  bool within = connection_->charge(delta);
+  const int64_t delta = ledger_.uncharged();
+  if (delta == 0) return;
+  bool within = ledger_.charge(*connection_);
   while (!within && delta > 0 && !closing_) {
-    Call* call = last_grown_ != nullptr ? last_grown_ : largest_call();
+    Call* call = ledger_.last_grown() != nullptr ? ledger_.last_grown() : largest_call();
     if (call == nullptr) return;
     shed(call);
     within = connection_->charge(0);
@@ -289,10 +276,8 @@ Call* SessionCore::largest_call() const {
 // One over the budget is dropped, and its call ends with the next flush, since core is in the middle of a
 // method of its own now.
 void SessionCore::charge_output(Call* call) {
-  if (held_ < charged_ + kUnchargedOutput || closing_) return;
-  const auto delta = static_cast<int64_t>(held_ - charged_);
-  charged_ = held_;
-  if (connection_->charge(delta)) return;
+  if (ledger_.uncharged() < kUnchargedOutput || closing_) return;
+  if (ledger_.charge(*connection_)) return;
   call->out.clear();
   call->discarding = call->wants_shed = true;
   account(call);
@@ -311,14 +296,12 @@ void SessionCore::shed(Call* call) {
   } else {
     account(call);
   }
-  last_grown_ = nullptr;
+  ledger_.forget_last_grown();
   give_back();
 }
 
 void SessionCore::give_back() {
-  if (held_ >= charged_) return;
-  connection_->charge(-static_cast<int64_t>(charged_ - held_));
-  charged_ = held_;
+  if (ledger_.uncharged() < 0) ledger_.charge(*connection_);
 }
 
 // ---- For calls --------------------

@@ -20,6 +20,7 @@
 #include "common/deadlines.h"
 #include "common/deferred_calls.h"
 #include "common/keep_alive.h"
+#include "common/memory_ledger.h"
 #include "field_rules.h"
 #include "options.h"
 #include "quorate/plugin/transport.h"
@@ -142,13 +143,11 @@ class SessionCore {
   void reschedule();
   bool closing() const { return closing_ || close_called_; }
   // Something is left that the peer, or the socket, does not take yet.
-  bool output_waits() const { return held_ > unasked_ || socket_is_full_; }
-  // The peer's bytes that are kept as they came.
-  void keep_raw(uint64_t bytes);
+  bool output_waits() const { return ledger_.total() > ledger_.unasked() || socket_is_full_; }
   // What has come of messages that are not complete, or that core has not asked for.
   uint64_t unfinished() const {
-    const uint64_t others = raw_ + kCallCost * call_count_;
-    return unasked_ - std::min(unasked_, others);
+    const uint64_t others = ledger_.raw() + kCallCost * call_count_;
+    return ledger_.unasked() - std::min(ledger_.unasked(), others);
   }
   void wake_for_calls(uint64_t at_ns);
   // Bytes of a header block that has begun and not ended.
@@ -172,6 +171,7 @@ class SessionCore {
   bool draining_ = false;     // drain() was called
   bool drain_final_ = false;  // no new call can arrive
   transport::Deadlines<Deadline> deadlines_;
+  transport::MemoryLedger<Call> ledger_;
   uint64_t now_ = 0;       // at the latest entry
   uint64_t asked_ = 0;     // calls whose requests are there
   uint64_t in_work_ = 0;   // of them: those that core works on
@@ -234,7 +234,6 @@ class SessionCore {
   uint32_t header_bytes_ = 0;        // of it, as RFC 9113 6.5.2 counts
   uint32_t block_bytes_ = 0;         // and of its frames
   Call* paused_ = nullptr;           // of the DATA frame being sent, if its body pauses with it
-  Call* last_grown_ = nullptr;       // what to shed when the budget is exceeded
   bool current_reset_ = false;       // the peer's RST_STREAM is being handled
   uint64_t admitted_ = 0;            // bytes of large messages that are being let in
   std::deque<Call*> wait_for_room_;  // calls with a large message that is not, the longest waiting first
@@ -244,11 +243,7 @@ class SessionCore {
   plugin::Output* output_ = nullptr;  // during pull()
   uint64_t pull_room_ = 0;
   bool socket_is_full_ = false;
-  uint64_t held_ = 0;  // by all calls, and how much of that is charged
-  uint64_t charged_ = 0;
-  uint64_t unasked_ = 0;  // by what the peer has sent
-  uint64_t raw_ = 0;      // of that
-  uint64_t fed_ = 0;      // bytes, and those of frames that nghttp2 told us of
+  uint64_t fed_ = 0;  // bytes, and those of frames that nghttp2 told us of
   uint64_t known_ = 0;
 
   bool flush_wanted_ = false;

@@ -17,7 +17,7 @@ constexpr uint64_t kSlice = 16u << 10;  // how much nghttp2 sees before closing_
 constexpr uint64_t kFrameHeader = 9;
 constexpr uint64_t kRefusedHeaders = 500;  // tokens: decoding what is thrown away costs much for few bytes
 constexpr uint64_t kMalformedBytes = 32;   // of a malformed block for each token: it is decoded to its end
-constexpr uint64_t kUnsettled = 64u << 10;
+constexpr int64_t kUnsettled = 64 << 10;
 constexpr uint64_t kTinyData = 32;  // bytes; smaller DATA frames that complete no message are noise
 // A message that fits in a frame comes in one, or the rest follows. Thousands that lack it are no requests.
 constexpr uint64_t kFitsInFrame = 16u << 10;
@@ -256,7 +256,7 @@ int SessionCore::frame_received(const nghttp2_frame& frame) {
       if (end_stream) end_of_request(call);
       if (!call->discarding) headers_complete(call, end_stream);
       account(call);
-      if (held_ > charged_ + kUnsettled) settle();
+      if (ledger_.uncharged() > kUnsettled) settle();
       break;
     }
     case NGHTTP2_DATA: {
@@ -483,9 +483,9 @@ void SessionCore::open_window(Call* call) {
 // Of each call a first window comes unasked. Where there are many, the next ones send less.
 void SessionCore::set_first_window() {
   uint32_t window = first_window_;
-  if (unasked_ > std::max<uint64_t>(kMuchUnasked, 2 * options_.stream_window))
+  if (ledger_.unasked() > std::max<uint64_t>(kMuchUnasked, 2 * options_.stream_window))
     window = std::min(kSmallWindow, options_.stream_window);
-  if (unasked_ < kMuchUnasked / 2 && wait_for_room_.empty()) window = options_.stream_window;
+  if (ledger_.unasked() < kMuchUnasked / 2 && wait_for_room_.empty()) window = options_.stream_window;
   if (std::exchange(first_window_, window) == window) return;
   const nghttp2_settings_entry setting = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window};
   nghttp2_submit_settings(http2_, NGHTTP2_FLAG_NONE, &setting, 1);

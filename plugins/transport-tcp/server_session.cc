@@ -103,7 +103,7 @@ Status ServerSession::data(plugin::ByteView bytes) {
 }
 
 void ServerSession::limit_unfinished() {
-  set_in_turn(intake_->holds(this, unasked_ + held_by_reader_ + requests_, is_proven_, now_));
+  set_in_turn(intake_->holds(this, ledger_.unasked() + requests_, is_proven_, now_));
   if (is_in_turn_ || deadlines_.is_set(Deadline::kLook)) return;
   deadlines_.set(Deadline::kLook, now_ + plugin::Intake::kPause);
   reschedule();
@@ -125,7 +125,7 @@ void ServerSession::read_on() { set_in_turn(true); }
 void ServerSession::drop_unfinished() {
   if (!open_ || closing()) return;
   now_ = connection_->now_ns();
-  if (held_by_reader_ > plugin::Intake::kLittle) {
+  if (ledger_.raw() > plugin::Intake::kLittle) {
     goaway("a frame stalled while other clients were waiting");
     drop_frame();
     return limit_unfinished();

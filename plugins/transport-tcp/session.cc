@@ -59,7 +59,6 @@ void SessionCore::closed(const Status& why) {
     detach(call);
   }
   open_ = false;
-  held_ -= std::exchange(held_by_reader_, 0);
   settle();
   connection_.reset();
 }
@@ -88,11 +87,9 @@ void SessionCore::detach(Call* call) {
   if (turns_.has(call)) turns_.remove(call);
   call->session = nullptr;
   --call_count_;
-  held_ -= std::exchange(call->accounted, 0);
-  unasked_ -= std::exchange(call->unasked, 0);
+  ledger_.remove(*call);
   set_request(call, 0);
   deferred_.remove(*call);
-  if (last_grown_ == call) last_grown_ = nullptr;
   if (call->id != 0) table_.erase(call->id);
   detached(call);
   call->in.reset();
@@ -122,26 +119,17 @@ void SessionCore::end(Call* call, EndCause cause, uint32_t code, std::string_vie
 void SessionCore::account(Call* call) {
   constexpr uint64_t kCallCost = 768;  // the call and its places in the table and in lists
   const uint64_t unasked = call->in.memory();
-  unasked_ += unasked - std::exchange(call->unasked, unasked);
   const uint64_t now = kCallCost + call->block.size() + call->metadata.capacity() * sizeof(plugin::Header) +
                        call->first_block.size() + unasked + call->out.memory();
-  if (now == call->accounted) return;
-  if (now > call->accounted) last_grown_ = call;
-  held_ += now - call->accounted;
-  call->accounted = now;
+  ledger_.set(*call, now, unasked);
 }
 
 // Tells the host what the peer makes us hold; over the budget the call that grew last has to go.
 void SessionCore::settle() {
-  const uint64_t reading = open_ ? reader_.memory() : 0;
-  held_ += reading - held_by_reader_;
-  held_by_reader_ = reading;
-  if (held_ == charged_) return;
-  const auto delta = static_cast<int64_t>(held_ - charged_);
-  charged_ = held_;
-  const bool within = connection_->charge(delta);
-  if (within || delta < 0 || closing_) return;
-  if (last_grown_ != nullptr) shed(last_grown_);
+  ledger_.set_raw(open_ ? reader_.memory() : 0);
+  const int64_t delta = ledger_.uncharged();
+  if (delta == 0 || ledger_.charge(*connection_) || delta < 0 || closing_) return;
+  if (ledger_.last_grown() != nullptr) shed(ledger_.last_grown());
   if (!connection_->charge(0)) shed_largest();
 }
 
@@ -166,9 +154,7 @@ void SessionCore::shed(Call* call) {
   end(call, EndCause::kProtocolError, kGrpcUnavailable, kWhy);
   reset_call(call->id, kGrpcUnavailable, kWhy);
   detach(call);
-  if (held_ == charged_) return;
-  connection_->charge(static_cast<int64_t>(held_ - charged_));
-  charged_ = held_;
+  if (ledger_.uncharged() != 0) ledger_.charge(*connection_);
 }
 
 // ---- For calls --------------------
@@ -193,13 +179,8 @@ void SessionCore::write(Call* call, plugin::View<plugin::Buffer> message, uint32
 // Core decides on the next response by what is charged, and may do so before the flush. What is over the
 // budget stays for settle(), because no call may end inside a method of core.
 void SessionCore::charge_output() {
-  constexpr uint64_t kUnchargedOutput = 64u << 10;
-  if (held_ < charged_ + kUnchargedOutput) return;
-  const auto delta = static_cast<int64_t>(held_ - charged_);
-  if (connection_->charge(delta))
-    charged_ = held_;
-  else
-    connection_->charge(-delta);
+  constexpr int64_t kUnchargedOutput = 64 << 10;
+  if (ledger_.uncharged() >= kUnchargedOutput) ledger_.try_charge(*connection_);
 }
 
 void SessionCore::add_credit(Call* call, uint64_t messages) {

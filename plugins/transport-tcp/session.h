@@ -15,6 +15,7 @@
 #include "common/deadlines.h"
 #include "common/deferred_calls.h"
 #include "common/keep_alive.h"
+#include "common/memory_ledger.h"
 #include "frame_reader.h"
 #include "options.h"
 
@@ -102,11 +103,10 @@ class SessionCore {
   bool draining_ = false;     // drain() was called
   bool drain_final_ = false;  // no new call can arrive
   transport::Deadlines<Deadline> deadlines_;
-  uint64_t unasked_ = 0;         // what has come of messages that core does not have yet, by all calls
-  uint64_t held_by_reader_ = 0;  // of a frame that is not complete
-  uint64_t requests_ = 0;        // of large messages that core works on
-  uint64_t now_ = 0;             // at the latest entry
-  bool close_wanted_ = false;    // once everything is sent
+  transport::MemoryLedger<Call> ledger_;
+  uint64_t requests_ = 0;      // of large messages that core works on
+  uint64_t now_ = 0;           // at the latest entry
+  bool close_wanted_ = false;  // once everything is sent
 
  private:
   struct Control {
@@ -152,10 +152,7 @@ class SessionCore {
   std::vector<Control> control_;
   uint64_t control_calls_ = 0;  // the most open calls since control_ was last empty
   transport::DeferredCalls<Call> deferred_;
-  Call* last_grown_ = nullptr;  // what to shed when the budget is exceeded
   uint32_t sent_frames_ = 0;
-  uint64_t held_ = 0;  // by all calls, and how much of that is charged
-  uint64_t charged_ = 0;
 
   bool hello_sent_ = false;
   bool flush_wanted_ = false;

@@ -11,7 +11,7 @@ using plugin::Code;
 using plugin::EndCause;
 using plugin::Status;
 
-constexpr uint64_t kUnsettled = 64u << 10;
+constexpr int64_t kUnsettled = 64 << 10;
 constexpr uint64_t kTinyData = 32;  // bytes; smaller frames that complete no message are noise
 
 }  // namespace
@@ -31,7 +31,7 @@ Status SessionCore::data(plugin::ByteView bytes) {
     if (outcome == FrameReader::Outcome::kNeedMore) break;
     if (outcome == FrameReader::Outcome::kBroken) return failed(Code::kInvalid, why);
     if (Status status = receive_any(frame); !status.ok()) return status;
-    if (held_ > charged_ + kUnsettled) settle();
+    if (ledger_.uncharged() > kUnsettled) settle();
   }
   settle();
   if (!closing() && keep_alive_.sign_of_life().is_due(limits_, now_)) control(Type::kPing, 0, kAlivePing);

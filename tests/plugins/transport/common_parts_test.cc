@@ -1,9 +1,12 @@
 // The parts that both transports share, without a session.
 #include <gtest/gtest.h>
+#include <array>
+#include <random>
 
 #include "common/deadlines.h"
 #include "common/deferred_calls.h"
 #include "common/keep_alive.h"
+#include "common/memory_ledger.h"
 #include "support/fake_connection.h"
 
 namespace quorate::transport::parts_test {
@@ -71,6 +74,52 @@ TEST(DeferredCalls, MayBeRemovedAndAddedWhileTheyRun) {
   EXPECT_EQ(visited, (std::vector{&first, &third}));
   deferred.run([&](FakeCall* call) { visited.push_back(call); });
   EXPECT_EQ(visited, (std::vector{&first, &third, &first}));
+}
+
+TEST(MemoryLedger, TotalIsTheSumOfItsCallsAndItsRawBytes) {
+  const auto connection = plugin::make<test::FakeConnection>();
+  std::mt19937_64 random(1);
+  std::array<FakeCall, 8> calls;
+  MemoryLedger<FakeCall> ledger;
+  for (int step = 0; step < 2000; ++step) {
+    FakeCall& call = calls[random() % calls.size()];
+    const uint64_t bytes = random() % 1000;
+    switch (random() % 4) {
+      case 0:
+        ledger.set(call, bytes, bytes / 3);
+        break;
+      case 1:
+        ledger.remove(call);
+        ASSERT_NE(ledger.last_grown(), &call);
+        break;
+      case 2:
+        ledger.set_raw(bytes);
+        break;
+      default:
+        ASSERT_TRUE(ledger.charge(*connection));
+    }
+    uint64_t total = ledger.raw(), unasked = ledger.raw();
+    for (const FakeCall& each : calls) {
+      total += each.accounted;
+      unasked += each.unasked;
+    }
+    ASSERT_EQ(ledger.total(), total);
+    ASSERT_EQ(ledger.unasked(), unasked);
+    ASSERT_EQ(connection->charged() + ledger.uncharged(), static_cast<int64_t>(total));
+  }
+}
+
+TEST(MemoryLedger, TakesARefusedChargeBackOnlyIfItWasATry) {
+  const auto connection = plugin::make<test::FakeConnection>();
+  connection->set_budget(100'000);
+  FakeCall call;
+  MemoryLedger<FakeCall> ledger;
+  ledger.set(call, 200'000, 0);
+  ledger.try_charge(*connection);
+  EXPECT_EQ(connection->charged(), 0);
+  EXPECT_FALSE(ledger.charge(*connection));
+  EXPECT_EQ(connection->charged(), 200'000);
+  EXPECT_EQ(ledger.last_grown(), &call);
 }
 
 }  // namespace
