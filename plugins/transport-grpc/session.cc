@@ -57,9 +57,9 @@ nghttp2_option* make_option(const Options& options, bool server) {
   nghttp2_option_set_max_continuations(o, kMaxContinuations);
   nghttp2_option_set_max_send_header_block_length(o, kMaxSentHeaders);
   nghttp2_option_set_max_deflate_dynamic_table_size(o, options.header_table_size);
-  // It would read the system's clock; resets_ counts on the host's.
+  // It would read the system's clock; floods_ counts on the host's.
   nghttp2_option_set_stream_reset_rate_limit(o, UINT64_MAX, UINT64_MAX);
-  // It would count the DATA that was on its way when a call ended. noise_ limits useless frames.
+  // It would count the DATA that was on its way when a call ended. floods_ limits useless frames.
   if (nghttp2_option_set_glitch_rate_limit != nullptr)
     nghttp2_option_set_glitch_rate_limit(o, UINT64_MAX, UINT64_MAX);
   return o;
@@ -120,8 +120,7 @@ SessionCore::SessionCore(plugin::Connection* connection, const Options& options,
       options_(for_role(options, connection->info().role)),
       limits_(*connection->info().limits),
       server_(server),
-      resets_(options.reset_burst, options.reset_rate),
-      noise_(options.noise_burst, options.noise_rate),
+      floods_(options),
       first_window_(options_.stream_window) {}
 
 SessionCore::~SessionCore() {
@@ -460,7 +459,7 @@ int SessionCore::send_body(Call* call, const uint8_t* frame_header, uint64_t siz
     std::copy_n(frame_header + 3, 6, header + 3);
     if (size != 0) {
       header[4] = NGHTTP2_FLAG_NONE;
-      noise_.give(2);  // see frame_sent()
+      floods_.on_progress(2);  // see frame_sent()
     }
     output_->copy(header, sizeof header);
     call->out.take(part, options_.share_threshold, output_);
@@ -495,7 +494,7 @@ int SessionCore::frame_sent(const nghttp2_frame& frame) {
     case NGHTTP2_DATA:
     case NGHTTP2_HEADERS:
       keep_alive_.on_served();
-      noise_.give(2);  // a peer that is served answers with WINDOW_UPDATE
+      floods_.on_progress(2);  // a peer that is served answers with WINDOW_UPDATE
       // Dropping a call to free memory costs as much as resetting it.
       if (has_shed_ && server_ && frame.hd.type == NGHTTP2_HEADERS) {
         const Call* call = call_of(frame.hd.stream_id);

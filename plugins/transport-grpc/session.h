@@ -22,6 +22,7 @@
 #include "common/keep_alive.h"
 #include "common/memory_ledger.h"
 #include "field_rules.h"
+#include "flood_guard.h"
 #include "options.h"
 #include "quorate/plugin/transport.h"
 #include "quorate/plugin/transport_support.h"
@@ -216,9 +217,12 @@ class SessionCore {
   void give_back();
   Call* largest_call() const;
   void charge_output(Call* call);
-  void noise(uint64_t cost);
+  void enforce(FloodGuard::Verdict verdict) {
+    if (verdict != nullptr) goaway(NGHTTP2_ENHANCE_YOUR_CALM, verdict);
+  }
+  void noise(uint64_t cost) { enforce(floods_.on_noise(cost, now_)); }
   void stop_request(int32_t stream_id);
-  void count_reset();
+  void count_reset() { enforce(floods_.on_reset(now_)); }
   void count_skipped();
   void watch_headers();
   plugin::Status pull();
@@ -227,9 +231,7 @@ class SessionCore {
   bool may_ping() const;
   plugin::Status keepalive(uint64_t now_ns);
 
-  plugin::TokenBucket resets_;
-  plugin::TokenBucket noise_;
-  uint32_t free_resets_ = 0;         // one for each completed call: some clients reset those, too
+  FloodGuard floods_;
   FieldRules rules_;                 // of the header block being read; the server's side
   uint32_t header_bytes_ = 0;        // of it, as RFC 9113 6.5.2 counts
   uint32_t block_bytes_ = 0;         // and of its frames

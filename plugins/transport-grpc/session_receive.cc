@@ -27,9 +27,6 @@ constexpr uint64_t kLargeMessages = 8u << 20;
 constexpr uint64_t kMessagePrefix = 5;
 constexpr uint64_t kMuchUnasked = 4u << 20;  // bytes: from then on the first window is small
 constexpr uint32_t kSmallWindow = 1024;
-constexpr uint64_t kLasting =
-    1'000'000'000;  // ns; who resets a call that old, or was answered, does not just make calls
-constexpr uint32_t kMaxFreeResets = 200'000;  // above the calls that a connection can have open
 constexpr uint64_t kPingsWithoutCalls =
     7'200'000'000'000;  // ns between pings of a peer without calls: grpc-go's
 
@@ -108,10 +105,6 @@ void SessionCore::watch_headers() {
 
 // ---- Frames --------------------
 
-void SessionCore::noise(uint64_t cost) {
-  if (!noise_.take(cost, now_)) goaway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_useless_frames");
-}
-
 // nghttp2 passes over frames of unknown types without a callback: they are what was fed beyond the known
 // ones.
 void SessionCore::count_skipped() {
@@ -159,7 +152,7 @@ int SessionCore::frame_begins(const nghttp2_frame_hd& frame) {
       // gRPC's C core opens each stream's window as it reads: for all of them at once, however many they are.
       if (Call* call = call_of(frame.stream_id); call != nullptr && call->updates_due != 0) {
         --call->updates_due;
-        noise_.give(1);  // for the connection's, which may come with each
+        floods_.on_progress(1);  // for the connection's, which may come with each
       } else {
         noise(1);
       }
@@ -171,25 +164,15 @@ int SessionCore::frame_begins(const nghttp2_frame_hd& frame) {
   return 0;
 }
 
-// Only a reset that discards work just begun counts towards the limit. grpc-js 1.9 resets every stream after
-// its complete response, and any client's cancellation may cross the response on the wire.
 void SessionCore::reset_received(int32_t stream_id) {
-  if (const Call* call = call_of(stream_id)) {
-    if (!call->started && now_ - call->began_ns < kLasting) count_reset();
-  } else if (free_resets_ != 0) {
-    --free_resets_;
-  } else if (now_ - came_ < kLasting) {
-    count_reset();
-  }
+  const Call* call = call_of(stream_id);
+  enforce(call != nullptr ? floods_.on_reset_of_open_call(call->started, call->began_ns, now_)
+                          : floods_.on_reset_of_ended_call(came_, now_));
 }
 
 void SessionCore::count_ignored(uint32_t resets, uint32_t others) {
   for (; resets != 0; --resets) count_reset();
   if (others != 0) noise(others);
-}
-
-void SessionCore::count_reset() {
-  if (!resets_.take(1, now_)) goaway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_resets");
 }
 
 Call* SessionCore::call_of(int32_t stream_id) {
@@ -322,10 +305,7 @@ int SessionCore::stream_closed(int32_t stream_id, uint32_t error) {
   if (call == nullptr) return 0;
   if (current_ == call) current_ = nullptr;
   call->stream_id = 0;
-  if (!peer_reset && error == NGHTTP2_NO_ERROR && !call->shed) {
-    if (free_resets_ < kMaxFreeResets) ++free_resets_;
-    resets_.give(1);  // a client may cancel as many calls as it completes
-  }
+  if (!peer_reset && error == NGHTTP2_NO_ERROR && !call->shed) floods_.on_call_completed();
   if (!peer_reset && !call->remote_closed)
     late_ += 2 * std::max<uint64_t>(options_.stream_window, call->window);
   stream_over(call, error, peer_reset);
@@ -382,7 +362,7 @@ bool SessionCore::take_message(Call* call, const uint8_t** data, uint64_t* size)
     reject(call, outcome);
     return false;
   }
-  noise_.give(std::exchange(call->is_cut, false) ? 1 + kCutMessage : 1);
+  floods_.on_progress(std::exchange(call->is_cut, false) ? 1 + kCutMessage : 1);
   if (call->in.flag() != 0 && !message.empty()) {
     const uint64_t inflated = declared_size(message.view());
     if (limits_.max_receive_message != 0 && inflated > limits_.max_receive_message) {
@@ -536,7 +516,7 @@ void SessionCore::tell_half_close(Call* call) {
   if (call->is_parked) return;
   call->half_close_told = true;
   if (call->in.is_http() && call->in.inside_message()) {
-    noise_.give(std::exchange(call->is_cut, false) ? 1 + kCutMessage : 1);
+    floods_.on_progress(std::exchange(call->is_cut, false) ? 1 + kCutMessage : 1);
     deliver(call, call->in.take_message());
     account(call);
     if (call->discarding) return;
