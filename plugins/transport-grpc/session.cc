@@ -162,7 +162,7 @@ Status SessionCore::start() {
   if (rv != 0) return failed("open the connection's window", rv);
   now_ = connection_->now_ns();
   keep_alive_.on_read(now_);
-  if (server_) known_ = NGHTTP2_CLIENT_MAGIC_LEN;
+  if (server_) frames_.expect_preface(NGHTTP2_CLIENT_MAGIC_LEN);
   if (limits_.handshake_timeout_ns != 0)
     deadlines_.set(Deadline::kHandshake, now_ + limits_.handshake_timeout_ns);
   want_flush();

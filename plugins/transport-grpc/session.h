@@ -23,6 +23,7 @@
 #include "common/memory_ledger.h"
 #include "field_rules.h"
 #include "flood_guard.h"
+#include "frame_tracker.h"
 #include "options.h"
 #include "quorate/plugin/transport.h"
 #include "quorate/plugin/transport_support.h"
@@ -152,8 +153,7 @@ class SessionCore {
   }
   void wake_for_calls(uint64_t at_ns);
   // Bytes of a header block that has begun and not ended.
-  uint64_t unfinished_headers() const { return is_inside_headers() ? block_bytes_ : 0; }
-  bool is_inside_headers() const { return more_headers_ || (header_frame_ && fed_ < known_); }
+  uint64_t unfinished_headers() const { return frames_.open_block_bytes(); }
   // The decompressed size of the next parked message. 0: none, or core must first finish earlier requests.
   uint64_t next_parked_size();
   void deliver_parked();  // REQUIRES: next_parked_size() != 0
@@ -223,7 +223,6 @@ class SessionCore {
   void noise(uint64_t cost) { enforce(floods_.on_noise(cost, now_)); }
   void stop_request(int32_t stream_id);
   void count_reset() { enforce(floods_.on_reset(now_)); }
-  void count_skipped();
   void watch_headers();
   plugin::Status pull();
   plugin::Status failed(const char* doing, int error);
@@ -234,19 +233,16 @@ class SessionCore {
   FloodGuard floods_;
   FieldRules rules_;                 // of the header block being read; the server's side
   uint32_t header_bytes_ = 0;        // of it, as RFC 9113 6.5.2 counts
-  uint32_t block_bytes_ = 0;         // and of its frames
   Call* paused_ = nullptr;           // of the DATA frame being sent, if its body pauses with it
   bool current_reset_ = false;       // the peer's RST_STREAM is being handled
   uint64_t admitted_ = 0;            // bytes of large messages that are being let in
   std::deque<Call*> wait_for_room_;  // calls with a large message that is not, the longest waiting first
   uint32_t first_window_ = 0;        // of a call, as the peer was told last
-  uint64_t late_ = 0;                // bytes that may still come for calls that have ended here
   transport::DeferredCalls<Call> deferred_;
   plugin::Output* output_ = nullptr;  // during pull()
   uint64_t pull_room_ = 0;
   bool socket_is_full_ = false;
-  uint64_t fed_ = 0;  // bytes, and those of frames that nghttp2 told us of
-  uint64_t known_ = 0;
+  FrameTracker frames_;
 
   bool flush_wanted_ = false;
   bool has_shed_ = false;
@@ -254,8 +250,6 @@ class SessionCore {
   bool goaway_sent_ = false;
   bool close_called_ = false;
   bool settings_seen_ = false;
-  bool header_frame_ = false;  // the latest frame is part of a header block
-  bool more_headers_ = false;  // and not its last
 
   transport::KeepAlive keep_alive_;
 };

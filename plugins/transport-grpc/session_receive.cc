@@ -13,8 +13,7 @@ using plugin::Code;
 using plugin::EndCause;
 using plugin::Status;
 
-constexpr uint64_t kSlice = 16u << 10;  // how much nghttp2 sees before closing_ is looked at
-constexpr uint64_t kFrameHeader = 9;
+constexpr uint64_t kSlice = 16u << 10;     // how much nghttp2 sees before closing_ is looked at
 constexpr uint64_t kRefusedHeaders = 500;  // tokens: decoding what is thrown away costs much for few bytes
 constexpr uint64_t kMalformedBytes = 32;   // of a malformed block for each token: it is decoded to its end
 constexpr int64_t kUnsettled = 64 << 10;
@@ -60,7 +59,8 @@ Status SessionCore::read(plugin::ByteView bytes) {
   // nghttp2 would take the words of another protocol for a frame that is too large, and part politely.
   constexpr uint64_t kTypeAt = 3;
   keep_alive_.sign_of_life().heard(bytes.size);
-  if (!server_ && fed_ == 0 && bytes.size > kTypeAt && bytes.data[kTypeAt] != NGHTTP2_SETTINGS)
+  if (!server_ && !frames_.has_seen_bytes() && bytes.size > kTypeAt &&
+      bytes.data[kTypeAt] != NGHTTP2_SETTINGS)
     return Status(Code::kInvalid, "transport-grpc: the peer does not speak HTTP/2");
   for (uint64_t at = 0; at < bytes.size && !closing_; at += kSlice) {
     ssize_t taken = nghttp2_session_mem_recv(http2_, bytes.data + at, std::min(kSlice, bytes.size - at));
@@ -72,8 +72,8 @@ Status SessionCore::read(plugin::ByteView bytes) {
       close_if_done();
       return {};
     }
-    fed_ += static_cast<uint64_t>(std::max<ssize_t>(taken, 0));
-    count_skipped();
+    const uint64_t skipped = frames_.on_fed(static_cast<uint64_t>(std::max<ssize_t>(taken, 0)));
+    if (skipped != 0) noise(skipped);
     if (taken < 0) return failed("read what the peer sent", static_cast<int>(taken));
   }
   return {};
@@ -93,9 +93,9 @@ Status SessionCore::end_reading() {
 // A header block that has begun must end in time: it can hold up everything behind it. Nor is one waited
 // for that is far over the limit: nghttp2 holds a field of up to 200 KB before it shows it (RFC 9113 10.5.1).
 void SessionCore::watch_headers() {
-  if (!is_inside_headers()) {
+  if (!frames_.is_inside_block()) {
     deadlines_.clear(Deadline::kHeaders);
-  } else if (limits_.max_header_bytes != 0 && block_bytes_ / 3 > limits_.max_header_bytes / 2) {
+  } else if (limits_.max_header_bytes != 0 && frames_.open_block_bytes() / 3 > limits_.max_header_bytes / 2) {
     goaway(NGHTTP2_ENHANCE_YOUR_CALM, "header_block_too_large");
   } else if (!deadlines_.is_set(Deadline::kHeaders) && limits_.handshake_timeout_ns != 0) {
     deadlines_.set(Deadline::kHeaders, now_ + limits_.handshake_timeout_ns);
@@ -105,25 +105,11 @@ void SessionCore::watch_headers() {
 
 // ---- Frames --------------------
 
-// nghttp2 passes over frames of unknown types without a callback: they are what was fed beyond the known
-// ones.
-void SessionCore::count_skipped() {
-  if (fed_ < known_ + kFrameHeader) return;  // fewer bytes may be the start of the next frame's header
-  // So it does with what the peer had sent before it heard that a call has ended.
-  const uint64_t late = std::min(late_, fed_ - known_);
-  known_ += late;
-  late_ -= late;
-  uint64_t frames = (fed_ - known_) / kFrameHeader;
-  known_ += frames * kFrameHeader;
-  if (frames != 0) noise(frames);
-}
-
 int SessionCore::frame_begins(const nghttp2_frame_hd& frame) {
-  known_ += kFrameHeader + frame.length;
   current_reset_ = false;
-  header_frame_ = frame.type == NGHTTP2_HEADERS || frame.type == NGHTTP2_CONTINUATION;
-  block_bytes_ = (more_headers_ ? block_bytes_ : 0) + static_cast<uint32_t>(frame.length);
-  more_headers_ = header_frame_ && (frame.flags & NGHTTP2_FLAG_END_HEADERS) == 0;
+  frames_.on_frame(static_cast<uint32_t>(frame.length),
+                   frame.type == NGHTTP2_HEADERS || frame.type == NGHTTP2_CONTINUATION,
+                   (frame.flags & NGHTTP2_FLAG_END_HEADERS) != 0);
   switch (frame.type) {
     case NGHTTP2_HEADERS:
       // No trailers, so a new call, whose number must be the highest (RFC 9113 5.1.1). nghttp2 passes it over
@@ -229,7 +215,7 @@ int SessionCore::frame_received(const nghttp2_frame& frame) {
   bool end_stream = (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
   switch (frame.hd.type) {
     case NGHTTP2_HEADERS: {
-      header_frame_ = false;  // known_ is only an estimate once frames were skipped
+      frames_.on_block_complete();
       Call* call = call_of(frame.hd.stream_id);
       if (call == nullptr || closing_) break;
       if (server_ && call->headers_done && !end_stream) {  // neither the first block nor trailers
@@ -307,7 +293,7 @@ int SessionCore::stream_closed(int32_t stream_id, uint32_t error) {
   call->stream_id = 0;
   if (!peer_reset && error == NGHTTP2_NO_ERROR && !call->shed) floods_.on_call_completed();
   if (!peer_reset && !call->remote_closed)
-    late_ += 2 * std::max<uint64_t>(options_.stream_window, call->window);
+    frames_.expect_late(2 * std::max<uint64_t>(options_.stream_window, call->window));
   stream_over(call, error, peer_reset);
   return 0;
 }
