@@ -121,7 +121,7 @@ SessionCore::SessionCore(plugin::Connection* connection, const Options& options,
       limits_(*connection->info().limits),
       server_(server),
       floods_(options),
-      first_window_(options_.stream_window) {}
+      window_(options_.stream_window) {}
 
 SessionCore::~SessionCore() {
   if (http2_ != nullptr) closed(Status(Code::kIo, "the session was released"));

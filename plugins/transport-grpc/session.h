@@ -27,6 +27,7 @@
 #include "options.h"
 #include "quorate/plugin/transport.h"
 #include "quorate/plugin/transport_support.h"
+#include "receive_window.h"
 #include "session_memory.h"
 
 namespace quorate::grpc {
@@ -206,7 +207,6 @@ class SessionCore {
   void reset_received(int32_t stream_id);
   void pump(Call* call);
   bool admit(Call* call);
-  bool may_come_in(uint64_t size) const;
   void open_window(Call* call);
   void set_first_window();
   void reject(Call* call, MessageReader::Outcome outcome);
@@ -231,13 +231,11 @@ class SessionCore {
   plugin::Status keepalive(uint64_t now_ns);
 
   FloodGuard floods_;
-  FieldRules rules_;                 // of the header block being read; the server's side
-  uint32_t header_bytes_ = 0;        // of it, as RFC 9113 6.5.2 counts
-  Call* paused_ = nullptr;           // of the DATA frame being sent, if its body pauses with it
-  bool current_reset_ = false;       // the peer's RST_STREAM is being handled
-  uint64_t admitted_ = 0;            // bytes of large messages that are being let in
-  std::deque<Call*> wait_for_room_;  // calls with a large message that is not, the longest waiting first
-  uint32_t first_window_ = 0;        // of a call, as the peer was told last
+  FieldRules rules_;            // of the header block being read; the server's side
+  uint32_t header_bytes_ = 0;   // of it, as RFC 9113 6.5.2 counts
+  Call* paused_ = nullptr;      // of the DATA frame being sent, if its body pauses with it
+  bool current_reset_ = false;  // the peer's RST_STREAM is being handled
+  ReceiveWindow<Call> window_;
   transport::DeferredCalls<Call> deferred_;
   plugin::Output* output_ = nullptr;  // during pull()
   uint64_t pull_room_ = 0;

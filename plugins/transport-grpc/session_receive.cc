@@ -21,11 +21,7 @@ constexpr uint64_t kTinyData = 32;  // bytes; smaller DATA frames that complete 
 // A message that fits in a frame comes in one, or the rest follows. Thousands that lack it are no requests.
 constexpr uint64_t kFitsInFrame = 16u << 10;
 constexpr uint64_t kCutMessage = 2;  // noise, until the rest has come
-// Bytes of messages over the first window that come in at a time.
-constexpr uint64_t kLargeMessages = 8u << 20;
 constexpr uint64_t kMessagePrefix = 5;
-constexpr uint64_t kMuchUnasked = 4u << 20;  // bytes: from then on the first window is small
-constexpr uint32_t kSmallWindow = 1024;
 constexpr uint64_t kPingsWithoutCalls =
     7'200'000'000'000;  // ns between pings of a peer without calls: grpc-go's
 
@@ -391,7 +387,7 @@ uint64_t SessionCore::next_parked_size() {
   }
   if (parked_.empty()) return 0;
   const uint64_t size = declared_size(parked_.front()->in.parked());
-  return requests_ == 0 || requests_ + size <= kLargeMessages ? size : 0;
+  return requests_ == 0 || requests_ + size <= kMaxLargeMessageBytes ? size : 0;
 }
 
 void SessionCore::deliver_parked() {
@@ -413,27 +409,11 @@ void SessionCore::deliver(Call* call, plugin::Buffer message) {
   if (call->credit != 0) leave_room(call);
 }
 
-// Messages that need more than a call's first window come in a few at a time: however many calls a client
-// makes at once, they wait at the client and not in our memory. The one that has waited longest comes next,
-// so each comes.
 bool SessionCore::admit(Call* call) {
-  if (call->admitted != 0 || !call->in.knows_length()) return true;
-  const uint64_t size = call->in.announced();
-  if (size <= first_window_) return true;
-  if (call->waits_for_room) return false;
-  if (!may_come_in(size)) {
-    call->waits_for_room = true;
-    wait_for_room_.push_back(call);
-    return false;
-  }
-  call->admitted = static_cast<uint32_t>(size);
-  admitted_ += size;
-  open_window(call);
-  return true;
-}
-
-bool SessionCore::may_come_in(uint64_t size) const {
-  return admitted_ == 0 || admitted_ + size <= kLargeMessages;
+  using Admission = ReceiveWindow<Call>::Admission;
+  const Admission admission = window_.admit(*call);
+  if (admission == Admission::kAdmitted) open_window(call);
+  return admission != Admission::kWaiting;
 }
 
 // For all of the message that is let in, so that it need not wait for its windows one by one.
@@ -446,36 +426,21 @@ void SessionCore::open_window(Call* call) {
   want_flush();
 }
 
-// Of each call a first window comes unasked. Where there are many, the next ones send less.
 void SessionCore::set_first_window() {
-  uint32_t window = first_window_;
-  if (ledger_.unasked() > std::max<uint64_t>(kMuchUnasked, 2 * options_.stream_window))
-    window = std::min(kSmallWindow, options_.stream_window);
-  if (ledger_.unasked() < kMuchUnasked / 2 && wait_for_room_.empty()) window = options_.stream_window;
-  if (std::exchange(first_window_, window) == window) return;
-  const nghttp2_settings_entry setting = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window};
+  if (!window_.adapt_first_window(ledger_.unasked(), options_.stream_window)) return;
+  const nghttp2_settings_entry setting = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window_.first_window()};
   nghttp2_submit_settings(http2_, NGHTTP2_FLAG_NONE, &setting, 1);
   want_flush();
 }
 
 // The message has come, or never will.
 void SessionCore::leave_room(Call* call) {
-  if (std::exchange(call->waits_for_room, false)) std::erase(wait_for_room_, call);
-  if (call->admitted == 0) return;
-  admitted_ -= std::exchange(call->admitted, 0);
-  while (!wait_for_room_.empty()) {
-    Call* next = wait_for_room_.front();
-    const uint64_t size = next->in.announced();
-    if (!may_come_in(size)) return;
-    wait_for_room_.pop_front();
-    next->waits_for_room = false;
-    next->admitted = static_cast<uint32_t>(size);
-    admitted_ += size;
-    if (http2_ == nullptr || next->stream_id == 0) continue;
+  window_.leave(*call, [this](Call* next) {
+    if (http2_ == nullptr || next->stream_id == 0) return;
     open_window(next);
     nghttp2_session_consume_stream(http2_, next->stream_id, std::exchange(next->withheld, 0));
     want_flush();
-  }
+  });
 }
 
 // What core's request() has set free. Never runs inside a callback of nghttp2.

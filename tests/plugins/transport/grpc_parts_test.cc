@@ -3,6 +3,7 @@
 
 #include "transport-grpc/flood_guard.h"
 #include "transport-grpc/frame_tracker.h"
+#include "transport-grpc/receive_window.h"
 
 namespace quorate::grpc::parts_test {
 namespace {
@@ -54,6 +55,41 @@ TEST(FrameTracker, KnowsAnOpenHeaderBlock) {
   EXPECT_EQ(frames.open_block_bytes(), 150u);
   frames.on_fed(1);
   EXPECT_FALSE(frames.is_inside_block());
+}
+
+struct Upload {
+  struct Reader {
+    uint64_t length;
+    bool knows_length() const { return true; }
+    uint64_t announced() const { return length; }
+  } in;
+  uint32_t admitted = 0;
+  bool waits_for_room = false;
+};
+
+TEST(ReceiveWindow, AdmitsAFewLargeMessagesAtATimeAndTheOthersInOrder) {
+  using Admission = ReceiveWindow<Upload>::Admission;
+  ReceiveWindow<Upload> window(1000);
+  Upload huge{{20u << 20}}, small{{1000}}, first{{5u << 20}}, gone{{2000}}, second{{5u << 20}};
+  EXPECT_EQ(window.admit(huge), Admission::kAdmitted);
+  EXPECT_EQ(window.admit(small), Admission::kNotNeeded);
+  for (Upload* upload : {&first, &gone, &second}) EXPECT_EQ(window.admit(*upload), Admission::kWaiting);
+  std::vector<Upload*> admitted;
+  const auto record = [&](Upload* upload) { admitted.push_back(upload); };
+  window.leave(gone, record);
+  window.leave(huge, record);
+  EXPECT_EQ(admitted, std::vector{&first});
+  window.leave(first, record);
+  EXPECT_EQ(admitted, (std::vector{&first, &second}));
+}
+
+TEST(ReceiveWindow, ShrinksTheFirstWindowUntilMostHasBeenTaken) {
+  ReceiveWindow<Upload> window(65'535);
+  EXPECT_TRUE(window.adapt_first_window(5u << 20, 65'535));
+  EXPECT_EQ(window.first_window(), 1024u);
+  EXPECT_FALSE(window.adapt_first_window(3u << 20, 65'535));
+  EXPECT_TRUE(window.adapt_first_window(1u << 20, 65'535));
+  EXPECT_EQ(window.first_window(), 65'535u);
 }
 
 }  // namespace
