@@ -75,7 +75,7 @@ void ServerCall::begin(uint64_t size) noexcept {
   if (!open() || wants_shed || long_left_ != 0 || !admit_message(size)) return;
   out.begin(size);
   long_left_ = size;
-  session->set_in_work(this, size != 0);
+  session->counts().set_in_work(*this, size != 0);
   session->written(this);
 }
 
@@ -88,7 +88,7 @@ void ServerCall::piece(plugin::View<plugin::Buffer> bytes) noexcept {
   }
   out.append(bytes);
   long_left_ -= size;
-  if (long_left_ == 0) session->set_in_work(this, false);
+  if (long_left_ == 0) session->counts().set_in_work(*this, false);
   session->written(this);
 }
 
@@ -138,7 +138,7 @@ void ServerCall::finish(uint32_t code, plugin::ByteView why, plugin::View<plugin
 
 void ServerCall::start_response() {
   started = has_body = true;
-  session->set_in_work(this, false);
+  session->counts().set_in_work(*this, false);
   session->set_request(this, 0);
   session->want_flush();
 }
@@ -363,7 +363,7 @@ Status ServerSession::flush() {
   if (!is_gated_ || !status.ok() || closing()) return status;
   limit_unfinished();
   is_unread_ = output_waits();
-  share_.set(is_unread_ ? asked_ : in_work_, silent_);
+  share_.set(is_unread_ ? counts_.asked() : counts_.in_work(), counts_.silent());
   limit_waiting();
   if (gate_.can_release()) wake_for_calls(now_ + (share_.has_room() ? 0 : kShareAgain));
   return status;
@@ -412,8 +412,9 @@ void ServerSession::limit_unfinished() {
   // Who has announced more than a little may as well wait before it has come: of a crowd that is megabytes.
   const bool sends_much = current_ != nullptr && !current_->discarding && current_->in.knows_length() &&
                           current_->in.announced() > kLittle;
-  const uint64_t bytes = std::max(unfinished() + unfinished_headers() + requests_ + next_parked_size(),
-                                  sends_much ? kLittle + 1 : 0);
+  const uint64_t bytes =
+      std::max(unfinished() + unfinished_headers() + counts_.request_bytes() + next_parked_size(),
+               sends_much ? kLittle + 1 : 0);
   is_in_turn_ = intake_->holds(this, bytes, is_proven_, now_);
   pause_or_resume();
   if (!is_in_turn_) wake_for_calls(now_ + plugin::Intake::kPause);

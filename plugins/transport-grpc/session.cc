@@ -200,7 +200,7 @@ void SessionCore::link(Call* call) {
   if (calls_ != nullptr) calls_->previous = call;
   calls_ = call;
   ++call_count_;
-  set_silent(call, true);
+  counts_.set_silent(*call, true);
 }
 
 void SessionCore::detach(Call* call) {
@@ -210,9 +210,9 @@ void SessionCore::detach(Call* call) {
   call->next = call->previous = nullptr;
   leave_room(call);
   if (std::exchange(call->is_parked, false)) std::erase(parked_, call);
-  set_asked(call, false);
-  set_in_work(call, false);
-  set_silent(call, false);
+  counts_.set_asked(*call, false);
+  counts_.set_in_work(*call, false);
+  counts_.set_silent(*call, false);
   set_request(call, 0);
   call->session = nullptr;
   --call_count_;
@@ -330,10 +330,10 @@ void SessionCore::add_credit(Call* call, uint64_t messages) {
   set_request(call, 0);
   if (messages == 0) {
     call->may_wait = true;
-    set_in_work(call, false);
+    counts_.set_in_work(*call, false);
   } else if (!call->remote_closed) {
-    set_asked(call, false);
-    set_in_work(call, false);
+    counts_.set_asked(*call, false);
+    counts_.set_in_work(*call, false);
   }
   call->credit = messages > UINT64_MAX - call->credit ? UINT64_MAX : call->credit + messages;
   if (call->in.held() == 0) return;

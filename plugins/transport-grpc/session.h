@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "call.h"
+#include "call_counts.h"
 #include "common/deadlines.h"
 #include "common/deferred_calls.h"
 #include "common/keep_alive.h"
@@ -69,16 +70,9 @@ class SessionCore {
 
   // The call's queue has got more: counts it, and sends it with the next flush.
   void written(Call* call);
-  void set_in_work(Call* call, bool in_work) {
-    in_work_ = in_work_ - std::exchange(call->in_work, in_work) + in_work;
-  }
-  void set_asked(Call* call, bool asked) { asked_ = asked_ - std::exchange(call->asked, asked) + asked; }
-  void set_silent(Call* call, bool silent) {
-    silent_ = silent_ - std::exchange(call->silent, silent) + silent;
-  }
-  // Core works on a message of so many bytes, and needs nothing more of the peer to be done with it.
+  CallCounts<Call>& counts() { return counts_; }
   void set_request(Call* call, uint64_t bytes) {
-    requests_ = requests_ - std::exchange(call->request, static_cast<uint32_t>(bytes)) + bytes;
+    counts_.set_request_bytes(*call, static_cast<uint32_t>(bytes));
     if (!parked_.empty()) want_flush();
   }
   void add_credit(Call* call, uint64_t messages);
@@ -174,12 +168,9 @@ class SessionCore {
   bool drain_final_ = false;  // no new call can arrive
   transport::Deadlines<Deadline> deadlines_;
   transport::MemoryLedger<Call> ledger_;
-  uint64_t now_ = 0;       // at the latest entry
-  uint64_t asked_ = 0;     // calls whose requests are there
-  uint64_t in_work_ = 0;   // of them: those that core works on
-  uint64_t silent_ = 0;    // calls without a message so far
-  uint64_t requests_ = 0;  // bytes of large messages that core works on
-  uint64_t came_ = 0;      // when what is being read did
+  uint64_t now_ = 0;  // at the latest entry
+  CallCounts<Call> counts_;
+  uint64_t came_ = 0;  // when what is being read did
 
  private:
   friend struct Callbacks;

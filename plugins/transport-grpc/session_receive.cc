@@ -255,14 +255,14 @@ int SessionCore::frame_received(const nghttp2_frame& frame) {
 
 void SessionCore::end_of_request(Call* call) {
   if (!std::exchange(call->remote_closed, true)) {
-    set_silent(call, false);
+    counts_.set_silent(*call, false);
     begin_work(call);
   }
 }
 
 void SessionCore::begin_work(Call* call) {
-  set_asked(call, true);
-  set_in_work(call, !call->started && !call->may_wait);
+  counts_.set_asked(*call, true);
+  counts_.set_in_work(*call, !call->started && !call->may_wait);
 }
 
 void SessionCore::ping_received(const nghttp2_ping& ping) {
@@ -387,7 +387,7 @@ uint64_t SessionCore::next_parked_size() {
   }
   if (parked_.empty()) return 0;
   const uint64_t size = declared_size(parked_.front()->in.parked());
-  return requests_ == 0 || requests_ + size <= kMaxLargeMessageBytes ? size : 0;
+  return counts_.request_bytes() == 0 || counts_.request_bytes() + size <= kMaxLargeMessageBytes ? size : 0;
 }
 
 void SessionCore::deliver_parked() {
@@ -401,7 +401,7 @@ void SessionCore::deliver_parked() {
 
 void SessionCore::deliver(Call* call, plugin::Buffer message) {
   --call->credit;
-  set_silent(call, false);
+  counts_.set_silent(*call, false);
   if (server_ && call->credit == 0) begin_work(call);  // a client need not say that its request has ended
   if (message.size() >= plugin::Intake::kLargeRequest) set_request(call, message.size());
   call->reader->on_message(std::move(message));

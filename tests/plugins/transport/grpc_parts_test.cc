@@ -1,6 +1,7 @@
 // The parts of a gRPC session, without one.
 #include <gtest/gtest.h>
 
+#include "transport-grpc/call_counts.h"
 #include "transport-grpc/flood_guard.h"
 #include "transport-grpc/frame_tracker.h"
 #include "transport-grpc/receive_window.h"
@@ -90,6 +91,25 @@ TEST(ReceiveWindow, ShrinksTheFirstWindowUntilMostHasBeenTaken) {
   EXPECT_FALSE(window.adapt_first_window(3u << 20, 65'535));
   EXPECT_TRUE(window.adapt_first_window(1u << 20, 65'535));
   EXPECT_EQ(window.first_window(), 65'535u);
+}
+
+TEST(CallCounts, CountsACallOnceHoweverOftenItIsSet) {
+  struct Phases {
+    bool silent = false, asked = false, in_work = false;
+    uint32_t request = 0;
+  } first, second;
+  CallCounts<Phases> counts;
+  for (Phases* call : {&first, &first, &second}) {
+    counts.set_asked(*call, true);
+    counts.set_request_bytes(*call, 100);
+    counts.set_silent(*call, false);
+  }
+  counts.set_in_work(first, true);
+  counts.set_asked(second, false);
+  EXPECT_EQ(counts.asked(), 1u);
+  EXPECT_EQ(counts.in_work(), 1u);
+  EXPECT_EQ(counts.silent(), 0u);
+  EXPECT_EQ(counts.request_bytes(), 200u);
 }
 
 }  // namespace
