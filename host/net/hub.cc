@@ -1,4 +1,5 @@
-// What the connections of one Net share: whose turn it is to read, and the ends of turns.
+#include "host/net/hub.h"
+
 #include <algorithm>
 #include <system_error>
 
