@@ -12,8 +12,10 @@
 #include <cstring>
 
 #include "base/assert.h"
+#include "base/durations.h"
 #include "host/net/io/thread_link.h"
 #include "host/net/secure_layer.h"
+#include "host/net/sniff.h"
 #include "quorate/plugin/prefetch.h"
 
 namespace quorate::host {
@@ -24,51 +26,25 @@ using plugin::Status;
 
 namespace {
 
-constexpr uint64_t kSecond = 1'000'000'000;
-constexpr uint64_t kMostFirstBytes = 4096;        // that transports may ask for before they decide
 constexpr uint64_t kCloseTimeout = 10 * kSecond;  // for a graceful close to get its bytes out
 constexpr uint64_t kLingerTimeout = kSecond;
-constexpr uint8_t kTlsHandshake = 0x16;  // the first byte that a TLS client sends
 constexpr uint64_t kQueuedForAll = 2u << 20, kLeastQueued = 4u << 10;
 // A crowd of new clients may send what never comes to an end: a session looks at it in small pieces, and can
 // stop reading before there is much of each.
 constexpr uint32_t kYoung = 256u << 10;
 constexpr uint64_t kYoungRead = 4u << 10;
 constexpr int kProbeSeconds = 30;  // of silence before the kernel asks whether the other side is still there
-// An offered connection begins with this and the member's id, eight bytes, the highest first. It is renewed
-// now and then: one that broke without a word would never be found out.
-constexpr std::string_view kOffer = "quorcall";
-constexpr size_t kOfferSize = kOffer.size() + 8;
+// An offered connection is renewed after this time, because nobody would notice if it broke silently.
 constexpr uint64_t kOfferTime = 60 * kSecond;
 constexpr size_t kSessionFront = 512;  // bytes
 constexpr size_t kMostOffers = 64;
 constexpr size_t kPiecesToKeep = 8;  // capacity of the helper's empty job that is worth keeping
 
-// The transport that a connection which begins like this needs, if it is one of ours.
-const char* transport_of(ByteView first) {
-  const std::string_view bytes(first.chars(), first.size);
-  if (bytes.starts_with("PRI * HTTP/2")) return "transport-grpc";
-  if (bytes.starts_with("quorTCP\n")) return "transport-tcp";
-  return nullptr;
-}
-
 // People try a browser or curl first: they are to see why that does not work.
-bool is_http1(ByteView first) {
-  const std::string_view line(first.chars(), first.size);
-  for (const char* method : {"GET ", "HEAD ", "POST ", "PUT ", "DELETE ", "OPTIONS ", "PATCH "})
-    if (line.starts_with(method)) return true;
-  return false;
-}
 constexpr std::string_view kNoHttp1 =
     "HTTP/1.1 501 Not Implemented\r\nContent-Type: text/plain\r\nContent-Length: 101\r\nConnection: "
     "close\r\n\r\n"
     "no transport of this port speaks HTTP/1.1; add transport-http to plugins.toml, or use gRPC (etcdctl)\n";
-
-plugin::Match match_offer(ByteView first) {
-  const std::string_view bytes(first.chars(), std::min<uint64_t>(first.size, kOffer.size()));
-  if (!kOffer.starts_with(bytes) || first.size > kOfferSize) return plugin::Match::kNo;
-  return first.size == kOfferSize ? plugin::Match::kYes : plugin::Match::kNeedMore;
-}
 
 }  // namespace
 
@@ -199,8 +175,7 @@ Status SocketConnection::call_on(const DialOptions& options, Net::Closed closed,
 }
 
 void SocketConnection::offer(uint64_t self, Net::Closed over) {
-  std::string first(kOffer);
-  for (int shift = 56; shift >= 0; shift -= 8) first += static_cast<char>(self >> shift);
+  const std::string first = offer_preface(self);
   const plugin::Buffer bytes = plugin::Buffer::copy_of({first.data(), first.size()});
   send({&bytes, 1});
   count_as_accepted();
@@ -410,7 +385,7 @@ uint64_t SocketConnection::take(const Received& received) {
 void SocketConnection::deliver_plaintext(ByteView bytes) {
   heard_ = true;
   if (state_ == State::kOpen) accept_status(session_->on_data(bytes));
-  if (state_ == State::kSniffing) sniff(bytes);
+  if (state_ == State::kSniffing) choose_protocol(bytes);
   look_for_many_calls();
 }
 
@@ -425,47 +400,46 @@ void SocketConnection::look_for_many_calls() {
                   remote_, "if they stay open, raise --max-concurrent-streams");
 }
 
-void SocketConnection::sniff(ByteView bytes) {
-  if (options_->also_plaintext && !secure_ && first_bytes_.empty() && bytes.data[0] == kTlsHandshake) {
-    begin_handshake(options_->channel, {}, alpn_of(options_->transports), nullptr);
-    return run_filter(bytes);
-  }
-  ByteView first = bytes;
-  if (!first_bytes_.empty()) {  // they came in pieces
-    uint64_t some = std::min(bytes.size, kMostFirstBytes - first_bytes_.size());
+void SocketConnection::choose_protocol(ByteView bytes) {
+  const bool is_first_read = first_bytes_.empty();
+  ByteView first = bytes, rest;
+  if (!is_first_read) {
+    const uint64_t some = std::min(bytes.size, kMaxSniffedBytes - first_bytes_.size());
     first_bytes_.insert(first_bytes_.end(), bytes.data, bytes.data + some);
     first = {first_bytes_.data(), first_bytes_.size()};
-    bytes = {bytes.data + some, bytes.size - some};
-  } else {
-    bytes = {};
+    rest = {bytes.data + some, bytes.size - some};
   }
-  if (is_offer_ && !closed_)
+  const Sniffed found = sniff(first, {.transports = options_->transports,
+                                      .alpn = info_.alpn,
+                                      .allows_tls = options_->also_plaintext && !secure_ && is_first_read,
+                                      .allows_offer = to_peer() && !closed_});
+  if (is_offer_ && !closed_ && found.kind != Sniffed::Kind::kTls)
     return abort(Status(Code::kInvalid, "unexpected bytes after a connection offer"));
-  const plugin::Match offer = to_peer() && !closed_ ? match_offer(first) : plugin::Match::kNo;
-  if (offer == plugin::Match::kYes) {
-    uint64_t member = 0;
-    for (size_t i = kOffer.size(); i < kOfferSize; ++i) member = member << 8 | first.data[i];
-    return offered(member);
+  switch (found.kind) {
+    case Sniffed::Kind::kTransport:
+      return serve(found.transport, first, rest);
+    case Sniffed::Kind::kOffer:
+      return offered(found.member);
+    case Sniffed::Kind::kTls:
+      begin_handshake(options_->channel, {}, alpn_of(options_->transports), nullptr);
+      return run_filter(first);
+    case Sniffed::Kind::kNeedMore:
+      if (is_first_read) first_bytes_.assign(first.data, first.data + first.size);
+      return;
+    case Sniffed::Kind::kUnknown:
+      return refuse(first);
   }
-  bool more = offer == plugin::Match::kNeedMore;
-  for (plugin::Transport* transport : options_->transports) {
-    plugin::Match match = transport->match(first, info_.alpn);
-    if (match == plugin::Match::kYes) return serve(transport, first, bytes);
-    more = more || match == plugin::Match::kNeedMore;
-  }
-  if (!more || first.size >= kMostFirstBytes) return refuse(first);
-  if (first_bytes_.empty()) first_bytes_.assign(first.data, first.data + first.size);
 }
 
 void SocketConnection::refuse(ByteView first) {
-  const char* needed = transport_of(first);
+  const char* needed = transport_needed_for(first);
   if (needed != nullptr && info_.role == plugin::ListenerRole::kPeer) {
     hub_->log.write(CauseLog::Cause::kPeerTransport, now_ns(),
                     "a peer uses a transport that is not enabled on the peer listener", remote_,
                     std::string("add ") + needed +
                         " as a [[transport]] with the listener \"peer\" to this member's plugins.toml, or "
                         "change [peer] transport in the peer's");
-  } else if (!secure_ && first.size >= 2 && first.data[0] == kTlsHandshake && first.data[1] == 3) {
+  } else if (!secure_ && looks_like_tls(first)) {
     hub_->log.write(CauseLog::Cause::kTls, now_ns(), "rejected a TLS connection on a plaintext port", remote_,
                     "the other side must use an http URL, or this listener an https URL");
   } else {
@@ -473,7 +447,7 @@ void SocketConnection::refuse(ByteView first) {
                     "rejected a connection with an unknown protocol", remote_,
                     "no transport of this listener recognizes the first bytes");
   }
-  if (!is_http1(first)) return abort(Status(Code::kUnsupported, "unknown protocol"));
+  if (!looks_like_http1(first)) return abort(Status(Code::kUnsupported, "unknown protocol"));
   static const plugin::Buffer kAnswer(nullptr, reinterpret_cast<const uint8_t*>(kNoHttp1.data()),
                                       kNoHttp1.size());
   send({&kAnswer, 1});

@@ -127,7 +127,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void count_as_accepted();
   void offer(uint64_t self, Net::Closed over);
   void look_for_many_calls();
-  void sniff(plugin::ByteView bytes);
+  void choose_protocol(plugin::ByteView bytes);
   void offered(uint64_t member);
   plugin::Status call_on(const DialOptions& options, Net::Closed closed, plugin::ClientSession** session);
   void refuse(plugin::ByteView first);

@@ -1,0 +1,36 @@
+// The parts of SocketConnection, each without a connection.
+#include <gtest/gtest.h>
+
+#include "host/net/sniff.h"
+#include "support/host/echo_transport.h"
+
+namespace quorate::host {
+namespace {
+
+plugin::ByteView bytes_of(std::string_view text) { return {text.data(), text.size()}; }
+
+TEST(Sniff, RecognizesWhatTheListenerAllows) {
+  using Kind = Sniffed::Kind;
+  test::Echo echo;
+  const auto transport = plugin::make<test::EchoTransport>(&echo);
+  plugin::Transport* const transports[] = {transport.get()};
+  const SniffOptions plain{.transports = transports};
+  const SniffOptions all{.transports = transports, .allows_tls = true, .allows_offer = true};
+  const std::string offer = offer_preface(0xfedcba9876543210);
+
+  EXPECT_EQ(sniff(bytes_of("EC"), plain).kind, Kind::kNeedMore);
+  EXPECT_EQ(sniff(bytes_of("ECHO more"), plain).transport, transport.get());
+  EXPECT_EQ(sniff(bytes_of("\x16"), all).kind, Kind::kTls);
+  EXPECT_EQ(sniff(bytes_of("\x16"), plain).kind, Kind::kUnknown);
+  EXPECT_EQ(sniff(bytes_of(offer), all).member, 0xfedcba9876543210);
+  EXPECT_EQ(sniff(bytes_of(offer.substr(0, 15)), all).kind, Kind::kNeedMore);
+  EXPECT_EQ(sniff(bytes_of(offer + "x"), all).kind, Kind::kUnknown);
+  EXPECT_EQ(sniff(bytes_of(offer), plain).kind, Kind::kUnknown);
+
+  echo.preface.assign(kMaxSniffedBytes + 1, 'x');
+  EXPECT_EQ(sniff(bytes_of(std::string(kMaxSniffedBytes - 1, 'x')), plain).kind, Kind::kNeedMore);
+  EXPECT_EQ(sniff(bytes_of(std::string(kMaxSniffedBytes, 'x')), plain).kind, Kind::kUnknown);
+}
+
+}  // namespace
+}  // namespace quorate::host
