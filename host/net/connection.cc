@@ -37,8 +37,7 @@ constexpr int kProbeSeconds = 30;  // of silence before the kernel asks whether 
 // An offered connection is renewed after this time, because nobody would notice if it broke silently.
 constexpr uint64_t kOfferTime = 60 * kSecond;
 constexpr size_t kSessionFront = 512;  // bytes
-constexpr size_t kMostOffers = 64;
-constexpr size_t kPiecesToKeep = 8;  // capacity of the helper's empty job that is worth keeping
+constexpr size_t kPiecesToKeep = 8;    // capacity of the helper's empty job that is worth keeping
 
 // People try a browser or curl first: they are to see why that does not work.
 constexpr std::string_view kNoHttp1 =
@@ -185,12 +184,9 @@ void SocketConnection::offer(uint64_t self, Net::Closed over) {
 }
 
 void SocketConnection::offered(uint64_t member) {
-  auto [at, is_new] = hub_->offers.emplace(member, this);
-  if (!is_new) std::exchange(at->second, this)->abort(Status(Code::kOk));
-  if (hub_->offers.size() > kMostOffers) {
-    hub_->offers.erase(at);
-    return abort(Status(Code::kBusy, "too many connections are offered"));
-  }
+  SocketConnection* const surplus = hub_->offers.add(member, this);
+  if (surplus == this) return abort(Status(Code::kBusy, "too many connections are offered"));
+  if (surplus != nullptr) surplus->abort(Status(Code::kOk));
   is_offer_ = true;
   first_bytes_ = std::vector<uint8_t>();
   set_deadline(now_ns() + kOfferTime);
@@ -198,7 +194,7 @@ void SocketConnection::offered(uint64_t member) {
 
 Status SocketConnection::take(const DialOptions& options, Net::Closed closed,
                               plugin::ClientSession** session) {
-  std::erase_if(hub_->offers, [this](const auto& offer) { return offer.second == this; });
+  hub_->offers.remove(this);
   if (options.channel != nullptr && info_.secure == 0) {
     Status status(Code::kRetryable,
                   "the member's URL needs TLS, but it offered a plaintext connection; to move a running "
@@ -647,7 +643,7 @@ void SocketConnection::close_socket(bool is_graceful) {
     ::close(fd_);
   fd_ = -1;
   if (counted_in_ != nullptr) --*counted_in_;
-  if (is_offer_) std::erase_if(hub_->offers, [this](const auto& offer) { return offer.second == this; });
+  if (is_offer_) hub_->offers.remove(this);
   first_bytes_ = std::vector<uint8_t>();
   hub_->remove(this);
 }

@@ -16,6 +16,7 @@
 #include "flow/buffer_pool.h"
 #include "host/net/net.h"
 #include "host/net/net_log.h"
+#include "host/net/offer_table.h"
 #include "host/net/read_pace.h"
 #include "host/net/send_helper.h"
 
@@ -57,8 +58,8 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   uint64_t metrics = 0;  // accepted by metrics listeners
   ReadPace pace;
   std::vector<SocketConnection*> all;
-  std::function<void()> on_removed;              // a connection is gone: there may be room for another
-  std::map<uint64_t, SocketConnection*> offers;  // by the members that want to be called on them
+  std::function<void()> on_removed;  // a connection is gone: there may be room for another
+  OfferTable<SocketConnection> offers;
 
   static constexpr uint64_t kReadBuffer = 64u << 10;
   std::unique_ptr<uint8_t[]> read_buffer;

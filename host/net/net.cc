@@ -322,16 +322,16 @@ void Net::offer(const DialOptions& options, uint64_t self, Closed over) {
       [over = std::move(over)]() mutable { over(Status(Code::kRetryable, "no peer listener is open")); });
 }
 
-bool Net::is_offered(uint64_t member) const { return impl_->hub->offers.count(member) != 0; }
+bool Net::is_offered(uint64_t member) const { return impl_->hub->offers.find(member) != nullptr; }
 
 void Net::take(uint64_t member, const DialOptions& options, Connected connected, Closed closed) {
   impl_->hub->executor->post([hub = impl_->hub, member, options, connected = std::move(connected),
                               closed = std::move(closed)]() mutable {
-    auto at = hub->offers.find(member);
-    if (at == hub->offers.end())
+    SocketConnection* const offered = hub->offers.find(member);
+    if (offered == nullptr)
       return connected(Status(Code::kRetryable, "the offered connection was closed"), nullptr);
     plugin::ClientSession* session = nullptr;
-    const Status status = at->second->take(options, std::move(closed), &session);
+    const Status status = offered->take(options, std::move(closed), &session);
     connected(status, session);
   });
 }

@@ -1,6 +1,7 @@
 // The parts of SocketConnection, each without a connection.
 #include <gtest/gtest.h>
 
+#include "host/net/offer_table.h"
 #include "host/net/sniff.h"
 #include "support/host/echo_transport.h"
 
@@ -30,6 +31,21 @@ TEST(Sniff, RecognizesWhatTheListenerAllows) {
   echo.preface.assign(kMaxSniffedBytes + 1, 'x');
   EXPECT_EQ(sniff(bytes_of(std::string(kMaxSniffedBytes - 1, 'x')), plain).kind, Kind::kNeedMore);
   EXPECT_EQ(sniff(bytes_of(std::string(kMaxSniffedBytes, 'x')), plain).kind, Kind::kUnknown);
+}
+
+TEST(OfferTable, KeepsTheNewestOfferOfEachMemberUpToItsLimit) {
+  OfferTable<int> table;
+  std::vector<int> connections(OfferTable<int>::kMaxOffers);
+  for (size_t member = 0; member < connections.size(); ++member)
+    EXPECT_EQ(table.add(member, &connections[member]), nullptr);
+  int late = 0;
+  EXPECT_EQ(table.add(1000, &late), &late);
+  EXPECT_EQ(table.find(1000), nullptr);
+  EXPECT_EQ(table.add(3, &late), &connections[3]);
+  table.remove(&connections[3]);
+  EXPECT_EQ(table.find(3), &late);
+  table.remove(&late);
+  EXPECT_EQ(table.find(3), nullptr);
 }
 
 }  // namespace

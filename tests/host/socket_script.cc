@@ -270,7 +270,7 @@ Link& Script::dial(std::optional<uint64_t> offer_as) {
 
 void Script::take_offer(uint64_t member) {
   on_loop([&] {
-    SocketConnection* const offered = hub_->offers.contains(member) ? hub_->offers[member] : nullptr;
+    SocketConnection* const offered = hub_->offers.find(member);
     if (offered == nullptr) return record(nullptr, "no offer");
     Link& link = link_of(offered->info().id);
     plugin::ClientSession* session = nullptr;
