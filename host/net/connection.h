@@ -153,8 +153,6 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   // `on_secured` is empty on the server side.
   void begin_handshake(plugin::Channel* channel, const std::string& server_name, const std::string& alpn,
                        Secured on_secured);
-  bool count_handshake();
-  void uncount_handshake();
   void run_filter(plugin::ByteView bytes);
   void check_filter_end();
   void end_handshake();

@@ -9,11 +9,11 @@
 
 #include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <vector>
 
 #include "flow/buffer_pool.h"
+#include "host/net/handshake_limiter.h"
 #include "host/net/net.h"
 #include "host/net/net_log.h"
 #include "host/net/offer_table.h"
@@ -63,9 +63,8 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
 
   static constexpr uint64_t kReadBuffer = 64u << 10;
   std::unique_ptr<uint8_t[]> read_buffer;
-  std::vector<uint8_t> plaintext;              // what filters decrypt into; kept for its capacity
-  std::map<std::string, uint64_t> handshakes;  // in progress, by role and remote host
-  uint64_t all_handshakes = 0;
+  std::vector<uint8_t> plaintext;  // what filters decrypt into; kept for its capacity
+  HandshakeLimiter handshakes{options.max_handshakes, options.max_handshakes_per_address};
 
  private:
   static constexpr size_t kLeastAgain = 16;    // of those that have more go on in every turn

@@ -11,14 +11,7 @@ using plugin::Status;
 
 namespace {
 
-constexpr uint64_t kFewHandshakes = 8;  // that any address may have, however many others there are
-
 ByteView view_of(const std::string& text) { return {text.data(), text.size()}; }
-
-// By role, so that clients on a member's machine cannot lock that member out.
-std::string source_of(const std::string& address, bool is_peer) {
-  return (is_peer ? "peer " : "client ") + address.substr(0, address.rfind(':'));
-}
 
 // Tells the offload service whose jobs it is given.
 class FilterCall {
@@ -69,8 +62,11 @@ void SocketConnection::begin_handshake(plugin::Channel* channel, const std::stri
   secure_->on_secured = std::move(on_secured);
   state_ = State::kSecuring;
   set_deadline(now_ns() + hub_->options.tls_timeout_ns);
-  if (side == plugin::Side::kServer && !count_handshake())
-    return fail_handshake(Status(Code::kBusy, "too many TLS handshakes are in progress"));
+  if (side == plugin::Side::kServer) {
+    secure_->ticket = hub_->handshakes.try_begin(remote_, to_peer());
+    if (!secure_->ticket)
+      return fail_handshake(Status(Code::kBusy, "too many TLS handshakes are in progress"));
+  }
   Status status;
   {
     const FilterCall call(hub_->options.offload, this);
@@ -81,27 +77,6 @@ void SocketConnection::begin_handshake(plugin::Channel* channel, const std::stri
   secure_->end = static_cast<plugin::FilterEnd*>(secure_->filter->query(plugin::FilterEnd::kId));
   secure_->movable = static_cast<plugin::MovableFilter*>(secure_->filter->query(plugin::MovableFilter::kId));
   if (side == plugin::Side::kClient) run_filter({});
-}
-
-bool SocketConnection::count_handshake() {
-  const std::string source = source_of(remote_, to_peer());
-  const auto at = hub_->handshakes.find(source);
-  const uint64_t own = at == hub_->handshakes.end() ? 0 : at->second;
-  const NetOptions& o = hub_->options;
-  if (own >= o.max_handshakes_per_address ||
-      (hub_->all_handshakes >= o.max_handshakes && own >= kFewHandshakes))
-    return false;
-  ++hub_->handshakes[source];
-  ++hub_->all_handshakes;
-  secure_->is_counted = true;
-  return true;
-}
-
-void SocketConnection::uncount_handshake() {
-  if (!std::exchange(secure_->is_counted, false)) return;
-  const auto at = hub_->handshakes.find(source_of(remote_, to_peer()));
-  if (--at->second == 0) hub_->handshakes.erase(at);
-  --hub_->all_handshakes;
 }
 
 void SocketConnection::on_filter_job_begun() {
@@ -150,7 +125,7 @@ void SocketConnection::check_filter_end() {
 }
 
 void SocketConnection::end_handshake() {
-  uncount_handshake();
+  secure_->ticket.reset();
   if (void* found = secure_->filter->query(plugin::ClientCertificate::kId))
     secure_->certificate =
         plugin::Ref<plugin::ClientCertificate>::share(static_cast<plugin::ClientCertificate*>(found));
@@ -168,7 +143,7 @@ void SocketConnection::end_handshake() {
 
 // A graceful close, so that the other side gets the alert rather than a reset.
 void SocketConnection::fail_handshake(const Status& why) {
-  uncount_handshake();
+  secure_->ticket.reset();
   if (queued_ != 0)
     close(plugin::CloseMode::kGraceful);
   else
@@ -216,7 +191,7 @@ void SocketConnection::close_filter() {
 }
 
 void SocketConnection::end_secure_layer(const Status& why) {
-  uncount_handshake();
+  secure_->ticket.reset();
   close_filter();
   secure_->unsent = {};
   if (secure_->on_secured)

@@ -26,7 +26,7 @@ struct SocketConnection::SecureLayer final : plugin::FilterSink {
   std::vector<uint8_t> received;
   bool is_secured = false;
   bool has_received = false;  // any byte
-  bool is_counted = false;    // in Hub::handshakes
+  HandshakeLimiter::Ticket ticket;
   std::string alpn, principal;
   plugin::Ref<plugin::ClientCertificate> certificate;  // may be null
   Secured on_secured;  // of a dialled connection, until its handshake has ended

@@ -1,6 +1,7 @@
 // The parts of SocketConnection, each without a connection.
 #include <gtest/gtest.h>
 
+#include "host/net/handshake_limiter.h"
 #include "host/net/offer_table.h"
 #include "host/net/sniff.h"
 #include "support/host/echo_transport.h"
@@ -46,6 +47,22 @@ TEST(OfferTable, KeepsTheNewestOfferOfEachMemberUpToItsLimit) {
   EXPECT_EQ(table.find(3), &late);
   table.remove(&late);
   EXPECT_EQ(table.find(3), nullptr);
+}
+
+TEST(HandshakeLimiter, LimitsEachHostAndTheTotalButLetsEveryHostBegin) {
+  HandshakeLimiter limiter(/*max_total=*/12, /*max_per_host=*/10);
+  std::vector<HandshakeLimiter::Ticket> tickets;
+  const auto begin_all = [&](const std::string& host, bool is_peer) {
+    const size_t before = tickets.size();
+    while (auto ticket = limiter.try_begin(host + ":" + std::to_string(tickets.size()), is_peer))
+      tickets.push_back(std::move(ticket));
+    return tickets.size() - before;
+  };
+  EXPECT_EQ(begin_all("127.0.0.1", false), 10u);
+  EXPECT_EQ(begin_all("127.0.0.1", true), HandshakeLimiter::kAlwaysAllowedPerHost);
+  EXPECT_EQ(begin_all("127.0.0.2", false), HandshakeLimiter::kAlwaysAllowedPerHost);
+  tickets.clear();
+  EXPECT_EQ(begin_all("127.0.0.2", false), 10u);
 }
 
 }  // namespace
