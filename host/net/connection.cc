@@ -233,8 +233,8 @@ void SocketConnection::request_flush() noexcept {
 }
 
 void SocketConnection::resume_read() noexcept {
-  paused_ = false;
-  if (readable_ && reads()) hub_->read_again(this);
+  input_.resume();
+  if (input_.is_readable() && reads()) hub_->read_again(this);
 }
 
 void SocketConnection::arm(uint64_t at_ns) noexcept {
@@ -305,77 +305,62 @@ void SocketConnection::abort(const Status& why) {
 void SocketConnection::on_ready(uint32_t events) noexcept {
   if (to_thread_) return to_thread_->on_ready(events);
   if (state_ == State::kClosed) return;
-  if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) end_expected_ = true;
-  if ((events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) readable_ = true;
+  input_.on_events(events);
   if ((events & EPOLLOUT) != 0 && blocked_) {
     blocked_ = false;
     account_->on_blocked(0);
     hub_->mark_dirty(this);
   }
   // One that reads finds out by itself, after the last bytes.
-  bool is_gone = (events & EPOLLERR) != 0 || (eof_ && (events & EPOLLHUP) != 0);
-  if (is_gone && (paused_ || eof_ || !reads())) {
+  bool is_gone = (events & EPOLLERR) != 0 || (input_.has_ended() && (events & EPOLLHUP) != 0);
+  if (is_gone && (!input_.is_wanted() || !reads())) {
     int error = 0;
     socklen_t size = sizeof error;
     getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size);
     abort(socket_error("the connection failed", error != 0 ? error : ECONNRESET));
   }
-  if (!reads_again || ahead_.bytes != nullptr) read();
+  if (!reads_again || input_.has_read_ahead()) read();
 }
 
 void SocketConnection::read_ahead(uint32_t events, std::span<uint8_t> room) noexcept {
   if ((events & ~uint32_t{EPOLLOUT}) != EPOLLIN || state_ != State::kOpen) return;
-  if (!is_client_ || paused_ || eof_ || reads_again || to_thread_) return;
+  if (!is_client_ || !input_.is_wanted() || reads_again || to_thread_) return;
   plugin::prefetch(session_.get(), kSessionFront);
-  ahead_ = receive(room.first(std::min(room.size(), ReadPace::kLeastShare)));
+  input_.read_ahead(fd_, room.first(std::min(room.size(), ReadPace::kLeastShare)));
 }
 
 void SocketConnection::read() {
   plugin::prefetch(session_.get(), kSessionFront);  // arrives while the kernel reads
   uint64_t share = hub_->read_share(this);
-  if (const Received ahead = std::exchange(ahead_, {}); ahead.bytes != nullptr && reads())
-    share -= take(ahead);
-  while (readable_ && !paused_ && !eof_ && reads()) {
+  if (input_.has_read_ahead() && reads()) share -= on_read(input_.take_read_ahead());
+  input_.drop_read_ahead();
+  while (input_.is_readable() && input_.is_wanted() && reads()) {
     if (share == 0) return hub_->read_again(this);
-    share -= take(receive({hub_->read_buffer.get(), std::min(share, read_size())}));
+    share -= on_read(input_.read(fd_, {hub_->read_buffer.get(), std::min(share, read_size())}));
   }
 }
 
 uint64_t SocketConnection::read_size() const {
-  return is_client_ && received_ < kYoung ? kYoungRead : Hub::kReadBuffer;
+  return is_client_ && input_.total_bytes() < kYoung ? kYoungRead : Hub::kReadBuffer;
 }
 
 void SocketConnection::count_read(uint32_t bytes) {
-  received_ += bytes;
   AsioExecutor::count_input(bytes);
   if (to_loop_) to_loop_->count_received(bytes);
   if (!to_peer()) hub_->pace.took(bytes);
 }
 
-SocketConnection::Received SocketConnection::receive(std::span<uint8_t> room) const {
-  const ssize_t n = recv(fd_, room.data(), room.size(), 0);
-  return {room.data(), static_cast<int32_t>(n < 0 ? -errno : n), n < std::ssize(room)};
-}
-
-// Returns how many bytes it was.
-uint64_t SocketConnection::take(const Received& received) {
-  if (received.size > 0) {
-    const auto size = static_cast<uint32_t>(received.size);
-    // A short read has emptied the socket; whatever comes later raises a new event.
-    if (received.is_short && !end_expected_) readable_ = false;
-    count_read(size);
-    secure_ ? run_filter({received.bytes, size}) : deliver_plaintext({received.bytes, size});
-    return size;
-  }
-  const int error = -received.size;
-  if (error == EINTR) return 0;
-  readable_ = false;
-  if (error == 0) {
+// Returns how many bytes were read.
+uint64_t SocketConnection::on_read(const SocketInput::Result& result) {
+  if (!result.bytes.empty()) {
+    count_read(static_cast<uint32_t>(result.bytes.size));
+    secure_ ? run_filter(result.bytes) : deliver_plaintext(result.bytes);
+  } else if (result.is_end) {
     got_eof();
-  } else if (error != EAGAIN) {
-    state_ == State::kLingering ? close_socket() : abort(socket_error("the connection failed", error));
+  } else if (result.error != 0) {
+    state_ == State::kLingering ? close_socket() : abort(socket_error("the connection failed", result.error));
   }
-  return 0;
+  return result.bytes.size;
 }
 
 void SocketConnection::deliver_plaintext(ByteView bytes) {
@@ -474,7 +459,6 @@ void SocketConnection::start_session(plugin::Transport* transport, plugin::CallH
 }
 
 void SocketConnection::got_eof() {
-  eof_ = true;
   if (state_ == State::kOpen)
     accept_status(session_->on_eof());
   else if (state_ == State::kSniffing)
@@ -603,7 +587,7 @@ void SocketConnection::finish_now(const Status& why) {
 void SocketConnection::end_session(const Status& reason) {
   Status why = reason;
   if (is_offer_ && why.ok()) why = Status(Code::kRetryable, "the offered connection was not used");
-  if (!dialled_with_.empty() && !heard_ && end_expected_) {
+  if (!dialled_with_.empty() && !heard_ && input_.has_hung_up()) {
     why =
         Status(Code::kRetryable,
                "the peer closed the connection without a response: it is shutting down, or does not accept " +
@@ -625,8 +609,8 @@ void SocketConnection::end_session(const Status& reason) {
 // A close() with unread bytes in the kernel would send a reset, which may overtake what we sent last.
 void SocketConnection::linger() {
   end_session(Status());
-  if (to_loop_ || eof_ || shutdown(fd_, SHUT_WR) != 0) return close_socket(true);
-  paused_ = false;
+  if (to_loop_ || input_.has_ended() || shutdown(fd_, SHUT_WR) != 0) return close_socket(true);
+  input_.resume();
   set_deadline(now_ns() + kLingerTimeout);
   read();
 }

@@ -18,6 +18,7 @@
 #include "host/net/buffer_queue.h"
 #include "host/net/hub.h"
 #include "host/net/send_helper.h"
+#include "host/net/socket_input.h"
 #include "quorate/plugin/transport_close.h"
 #include "quorate/plugin/transport_intake.h"
 
@@ -65,7 +66,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void send(plugin::View<plugin::Buffer> bytes) noexcept override;
   uint64_t queued_bytes() noexcept override;
   void request_flush() noexcept override;
-  void pause_read() noexcept override { paused_ = true; }
+  void pause_read() noexcept override { input_.pause(); }
   void resume_read() noexcept override;
   void arm(uint64_t at_ns) noexcept override;
   bool charge(int64_t bytes) noexcept override { return account_->charge(bytes); }
@@ -112,14 +113,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
     if (is_client_) hub_->queued += bytes;
   }
   void open_account();
-  // What one recv() gave.
-  struct Received {
-    const uint8_t* bytes = nullptr;  // null: there was none
-    int32_t size = 0;                // or -errno
-    bool is_short = false;
-  };
-  Received receive(std::span<uint8_t> room) const;
-  uint64_t take(const Received& received);
+  uint64_t on_read(const SocketInput::Result& result);
   uint64_t read_size() const;
   void count_read(uint32_t bytes);
   void deliver_plaintext(plugin::ByteView bytes);
@@ -166,10 +160,6 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   Hub* const hub_;
   int fd_;
   State state_ = State::kSniffing;
-  bool paused_ = false;
-  bool readable_ = false;      // the kernel may have bytes for us
-  bool end_expected_ = false;  // the peer has shut down: read on until the end shows
-  bool eof_ = false;
   bool blocked_ = false;    // the kernel takes no more bytes for now
   bool over_mark_ = false;  // on_writable is owed
   bool wants_flush_ = false;
@@ -178,7 +168,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   bool heard_ = false;              // the peer has sent something
   bool is_full_ = false;            // of calls, as the log was told
 
-  Received ahead_;  // until on_ready
+  SocketInput input_;
   plugin::Ref<plugin::Session> session_;
   std::unique_ptr<SecureLayer> secure_;          // null: plaintext
   plugin::Ref<ThreadLink> to_thread_, to_loop_;  // of the loop's half and of the I/O half, if it is split
@@ -187,7 +177,6 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   uint64_t most_queued_;  // as the session was told last: when there are fewer it hears of it
   SendHelper::Job job_;
   bool is_lent_ = false;  // what job_ names is the helper's
-  uint64_t received_ = 0;
   // The I/O half has no `own_account_`, and reports to its link's.
   plugin::Ref<flow::Account> own_account_;
   flow::TransportAccount* account_ = nullptr;

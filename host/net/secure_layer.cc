@@ -80,7 +80,7 @@ void SocketConnection::begin_handshake(plugin::Channel* channel, const std::stri
 }
 
 void SocketConnection::on_filter_job_begun() {
-  if (state_ == State::kSecuring && !secure_->is_secured) paused_ = true;
+  if (state_ == State::kSecuring && !secure_->is_secured) input_.pause();
 }
 
 void SocketConnection::on_filter_job_done() {
@@ -118,8 +118,8 @@ void SocketConnection::run_filter(ByteView bytes) {
 }
 
 void SocketConnection::check_filter_end() {
-  if (is_live() && !eof_ && secure_->end != nullptr && secure_->end->has_ended()) {
-    end_expected_ = true;
+  if (is_live() && !input_.has_ended() && secure_->end != nullptr && secure_->end->has_ended()) {
+    input_.end();
     got_eof();
   }
 }

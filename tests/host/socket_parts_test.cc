@@ -1,9 +1,11 @@
 // The parts of SocketConnection, each without a connection.
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include "host/net/handshake_limiter.h"
 #include "host/net/offer_table.h"
 #include "host/net/sniff.h"
+#include "host/net/socket_input.h"
 #include "support/host/echo_transport.h"
 
 namespace quorate::host {
@@ -63,6 +65,44 @@ TEST(HandshakeLimiter, LimitsEachHostAndTheTotalButLetsEveryHostBegin) {
   EXPECT_EQ(begin_all("127.0.0.2", false), HandshakeLimiter::kAlwaysAllowedPerHost);
   tickets.clear();
   EXPECT_EQ(begin_all("127.0.0.2", false), 10u);
+}
+
+class SocketPair {
+ public:
+  SocketPair() { EXPECT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds_), 0); }
+  SocketPair(const SocketPair&) = delete;
+  SocketPair& operator=(const SocketPair&) = delete;
+  ~SocketPair() {
+    for (const int fd : fds_) close(fd);
+  }
+  int fd() const { return fds_[0]; }
+  int peer() const { return fds_[1]; }
+
+ private:
+  int fds_[2] = {-1, -1};
+};
+
+TEST(SocketInput, AShortReadEmptiesTheSocketUnlessThePeerHasHungUp) {
+  const SocketPair sockets;
+  SocketInput input;
+  uint8_t buffer[4];
+  ASSERT_EQ(write(sockets.peer(), "abcdef", 6), 6);
+  input.read_ahead(sockets.fd(), buffer);
+  input.on_events(EPOLLIN);
+  EXPECT_EQ(input.take_read_ahead().bytes.size, 4u);
+  EXPECT_TRUE(input.is_readable());
+  EXPECT_EQ(input.read(sockets.fd(), buffer).bytes.size, 2u);
+  EXPECT_FALSE(input.is_readable());
+
+  ASSERT_EQ(write(sockets.peer(), "g", 1), 1);
+  shutdown(sockets.peer(), SHUT_WR);
+  input.on_events(EPOLLIN | EPOLLRDHUP);
+  SocketInput moved = input.hand_off();
+  EXPECT_FALSE(input.is_readable());
+  EXPECT_EQ(moved.read(sockets.fd(), buffer).bytes.size, 1u);
+  EXPECT_TRUE(moved.is_readable());
+  EXPECT_TRUE(moved.read(sockets.fd(), buffer).is_end);
+  EXPECT_FALSE(moved.is_wanted());
 }
 
 }  // namespace

@@ -41,8 +41,7 @@ ThreadLink::ThreadLink(SocketConnection* connection, IoThread* thread)
   ++thread_.connections;
   remote_account().set_owner(io_half_.get());
   io_half_->account_ = &remote_account();
-  io_half_->readable_ = std::exchange(loop_half_.readable_, false);
-  io_half_->end_expected_ = loop_half_.end_expected_;
+  io_half_->input_ = loop_half_.input_.hand_off();
   loop_half_.blocked_ = false;
   loop_half_.add_queued(-loop_half_.queued_);
   io_half_->out_ = std::exchange(loop_half_.out_, {});
@@ -102,16 +101,17 @@ void ThreadLink::on_received(uint64_t bytes) {
 
 void ThreadLink::hand_back(bool is_graceful) {
   close();
-  bridge().to_loop().push([self = Ref<ThreadLink>::share(this), is_graceful, has_eof = io_half_->eof_] {
-    self->take_back(is_graceful, has_eof);
-  });
+  bridge().to_loop().push(
+      [self = Ref<ThreadLink>::share(this), is_graceful, has_eof = io_half_->input_.has_ended()] {
+        self->take_back(is_graceful, has_eof);
+      });
   io_half_.reset();
 }
 
 void ThreadLink::take_back(bool is_graceful, bool has_eof) {
   loop_half_.to_thread_.reset();
   --thread_.connections;
-  loop_half_.eof_ = has_eof;
+  if (has_eof) loop_half_.input_.end();
   if (is_watched_by_loop_)
     loop_half_.hub_->executor->unwatch(loop_half_.fd_, &loop_half_);  // for the events that it dropped
   if (is_graceful && loop_half_.is_live() && loop_half_.hub_->executor->watch(loop_half_.fd_, &loop_half_))
