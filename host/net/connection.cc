@@ -619,7 +619,7 @@ void SocketConnection::close_socket(bool is_graceful) {
   if (state_ == State::kClosed) return;
   closed_at_ = hub_->now_ns();
   state_ = State::kClosed;
-  hub_->executor->cancel(std::exchange(timer_, 0));
+  deadline_.cancel(*hub_->executor);
   hub_->executor->unwatch(fd_, this);
   if (to_loop_)
     to_loop_->hand_back(is_graceful);
@@ -635,21 +635,12 @@ void SocketConnection::close_socket(bool is_graceful) {
 // ---- Time
 // -------------------------------------------------------------------------------------------------------
 
-// Moving a deadline back costs nothing: the timer that is set fires early, finds out, and is set again.
 void SocketConnection::set_deadline(uint64_t at_ns) {
-  deadline_ = at_ns;
-  if (at_ns == 0 || (timer_ != 0 && timer_at_ <= at_ns)) return;
-  hub_->executor->cancel(timer_);
-  timer_at_ = at_ns;
-  timer_ = hub_->executor->at(at_ns, [this] { on_timer(); });
+  deadline_.set(*hub_->executor, at_ns, [this] { on_deadline(); });
 }
 
-void SocketConnection::on_timer() {
-  timer_ = 0;
-  if (deadline_ == 0) return;
-  uint64_t now = now_ns();
-  if (now < deadline_) return set_deadline(deadline_);
-  deadline_ = 0;
+void SocketConnection::on_deadline() {
+  const uint64_t now = now_ns();
   switch (state_) {
     case State::kOpen:
       accept_status(session_->on_timer(now));  // calls may begin then, too

@@ -16,6 +16,7 @@
 
 #include "host/address/address.h"
 #include "host/net/buffer_queue.h"
+#include "host/net/deadline_timer.h"
 #include "host/net/hub.h"
 #include "host/net/send_helper.h"
 #include "host/net/socket_input.h"
@@ -139,7 +140,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void linger();
   void close_socket(bool is_graceful = false);
   void set_deadline(uint64_t at_ns);
-  void on_timer();
+  void on_deadline();
 
   // In secure_layer.cc.
   struct SecureLayer;
@@ -180,9 +181,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   // The I/O half has no `own_account_`, and reports to its link's.
   plugin::Ref<flow::Account> own_account_;
   flow::TransportAccount* account_ = nullptr;
-  uint64_t deadline_ = 0;  // what it means depends on the state; 0: none
-  uint64_t timer_at_ = 0;
-  TimerId timer_ = 0;
+  DeadlineTimer deadline_;  // what it means depends on the state
   uint64_t closed_at_ = 0;
   plugin::Status why_;  // of an abort
   std::vector<uint8_t> first_bytes_;

@@ -2,11 +2,13 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include "host/net/deadline_timer.h"
 #include "host/net/handshake_limiter.h"
 #include "host/net/offer_table.h"
 #include "host/net/sniff.h"
 #include "host/net/socket_input.h"
 #include "support/host/echo_transport.h"
+#include "support/manual_executor.h"
 
 namespace quorate::host {
 namespace {
@@ -103,6 +105,30 @@ TEST(SocketInput, AShortReadEmptiesTheSocketUnlessThePeerHasHungUp) {
   EXPECT_TRUE(moved.is_readable());
   EXPECT_TRUE(moved.read(sockets.fd(), buffer).is_end);
   EXPECT_FALSE(moved.is_wanted());
+}
+
+TEST(DeadlineTimer, SetsItsTimerOnlyForAnEarlierDeadline) {
+  quorate::test::ManualExecutor executor;
+  DeadlineTimer timer;
+  int due = 0;
+  const uint64_t start_ns = executor.now();
+  const auto set = [&](uint64_t at_ns) { timer.set(executor, at_ns, [&due] { ++due; }); };
+  set(start_ns + 20);
+  set(start_ns + 10);
+  set(start_ns + 30);
+  EXPECT_EQ(executor.next_timer(), start_ns + 10);
+  executor.advance(29);
+  EXPECT_EQ(due, 0);
+  executor.advance(1);
+  EXPECT_EQ(due, 1);
+
+  set(start_ns + 40);
+  set(0);
+  executor.advance(100);
+  EXPECT_EQ(due, 1);
+  set(start_ns + 200);
+  timer.cancel(executor);
+  EXPECT_EQ(executor.next_timer(), 0u);
 }
 
 }  // namespace
