@@ -28,7 +28,6 @@ namespace {
 
 constexpr uint64_t kCloseTimeout = 10 * kSecond;  // for a graceful close to get its bytes out
 constexpr uint64_t kLingerTimeout = kSecond;
-constexpr uint64_t kQueuedForAll = 2u << 20, kLeastQueued = 4u << 10;
 // A crowd of new clients may send what never comes to an end: a session looks at it in small pieces, and can
 // stop reading before there is much of each.
 constexpr uint32_t kYoung = 256u << 10;
@@ -37,7 +36,6 @@ constexpr int kProbeSeconds = 30;  // of silence before the kernel asks whether 
 // An offered connection is renewed after this time, because nobody would notice if it broke silently.
 constexpr uint64_t kOfferTime = 60 * kSecond;
 constexpr size_t kSessionFront = 512;  // bytes
-constexpr size_t kPiecesToKeep = 8;    // capacity of the helper's empty job that is worth keeping
 
 // People try a browser or curl first: they are to see why that does not work.
 constexpr std::string_view kNoHttp1 =
@@ -56,7 +54,7 @@ SocketConnection::SocketConnection(Hub* hub, int fd, std::shared_ptr<const Liste
                                    const SocketAddress& local, const SocketAddress& remote)
     : hub_(hub),
       fd_(fd),
-      most_queued_(options->limits.send_mark),
+      output_(options->limits.send_mark),
       options_(std::move(options)),
       local_(local.text()),
       remote_(remote.text()) {
@@ -84,12 +82,12 @@ SocketConnection::SocketConnection(Hub* hub, int fd, std::shared_ptr<const Liste
   }
 }
 
-SocketConnection::SocketConnection(Hub* hub, const SocketConnection& loop_half)
+SocketConnection::SocketConnection(Hub* hub, SocketConnection& loop_half)
     : hub_(hub),
       fd_(loop_half.fd_),
       state_(State::kOpen),
       is_client_(true),
-      most_queued_(loop_half.most_queued_),
+      output_(loop_half.output_.hand_off()),
       info_(loop_half.info_),
       options_(loop_half.options_),
       remote_(loop_half.remote_) {}
@@ -118,6 +116,7 @@ void SocketConnection::count_as_accepted() {
   is_client_ = options_->role == plugin::ListenerRole::kClient;
   counted_in_ = is_client_ ? &hub_->clients : to_peer() ? &hub_->peers : &hub_->metrics;
   ++*counted_in_;
+  if (is_client_) output_.count_in(&hub_->queued);
 }
 
 void SocketConnection::accept() {
@@ -219,11 +218,10 @@ void SocketConnection::send(plugin::View<plugin::Buffer> bytes) noexcept {
   if (!is_live()) return;
   for (const plugin::Buffer& b : bytes) {
     if (b.empty()) continue;
-    add_queued(b.size());
-    secure_ ? send_secured(b) : out_.push(b);
+    secure_ ? secure_->send(b) : output_.push(b);
   }
-  if (queued_ >= most_queued_) over_mark_ = true;
-  blocked_ ? account_->on_blocked(queued_) : hub_->mark_dirty(this);
+  output_.check_limit();
+  output_.is_blocked() ? account_->on_blocked(output_.queued()) : hub_->mark_dirty(this);
 }
 
 void SocketConnection::request_flush() noexcept {
@@ -264,17 +262,8 @@ void SocketConnection::close_as_stalled(uint64_t charged) {
   abort(Status(Code::kBusy, why));
 }
 
-// While the socket takes nothing it is as good as full: what it will take is better left where it is. Whether
-// it takes anything shows only when there is something: where much is queued for all, each has little.
 uint64_t SocketConnection::queued_bytes() noexcept {
-  const uint64_t mark = options_->limits.send_mark;
-  if (blocked_) return std::max(queued_, mark);
-  if (!is_client_ || mark == 0) return queued_;
-  const uint64_t room = kQueuedForAll - std::min(kQueuedForAll, hub_->queued);
-  most_queued_ = std::min(mark, std::max(room, kLeastQueued));
-  // The share may have shrunk since the last send(). A session that is told to wait must be woken.
-  if (queued_ >= most_queued_) over_mark_ = true;
-  return std::max(queued_, mark - (most_queued_ - std::min(most_queued_, queued_)));
+  return output_.report_backlog(options_->limits.send_mark);
 }
 
 void SocketConnection::close(plugin::CloseMode mode) noexcept {
@@ -306,8 +295,7 @@ void SocketConnection::on_ready(uint32_t events) noexcept {
   if (to_thread_) return to_thread_->on_ready(events);
   if (state_ == State::kClosed) return;
   input_.on_events(events);
-  if ((events & EPOLLOUT) != 0 && blocked_) {
-    blocked_ = false;
+  if ((events & EPOLLOUT) != 0 && output_.unblock()) {
     account_->on_blocked(0);
     hub_->mark_dirty(this);
   }
@@ -481,21 +469,20 @@ void SocketConnection::accept_status(const Status& status) {
 // ------------------------------------------------------------------------------------------
 
 void SocketConnection::end_of_turn() {
-  if (is_lent_) return;  // collect() comes back to it
+  if (output_.is_lent()) return;  // collect() comes back to it
   if (to_thread_) return;
   flush_session();
   if (is_live() || state_ == State::kClosing) write_out();
-  if (state_ == State::kClosing && queued_ == 0 && secure_) {
+  if (state_ == State::kClosing && output_.queued() == 0 && secure_) {
     close_filter();
     write_out();
   }
   if (state_ == State::kAborting) finish_now(why_);
-  if (state_ == State::kClosing && queued_ == 0) linger();
+  if (state_ == State::kClosing && output_.queued() == 0) linger();
 }
 
 void SocketConnection::prefetch_parts() const {
-  plugin::prefetch(out_.storage(), 1);
-  plugin::prefetch(job_.pieces.data(), 1);
+  output_.prefetch();
   if (wants_flush_) plugin::prefetch(session_.get(), kSessionFront);
 }
 
@@ -505,69 +492,45 @@ void SocketConnection::flush_session() {
   accept_status(session_->on_flush());
 }
 
+// With TLS, this encrypts the next bytes.
+bool SocketConnection::has_bytes_to_send() {
+  return output_.queued() != 0 && !output_.is_blocked() && (!secure_ || encrypt_more());
+}
+
 bool SocketConnection::end_of_turn_with(SendHelper* helper) {
-  if (is_lent_ || to_thread_) return false;
+  if (output_.is_lent() || to_thread_) return false;
   flush_session();
-  if (state_ == State::kOpen && queued_ != 0 && !blocked_ && (!secure_ || encrypt_more())) {
-    job_.fd = fd_;
-    job_.pieces.resize(std::min(out_.pieces(), BufferQueue::kPiecesPerSend));
-    out_.gather(job_.pieces);
-    is_lent_ = helper->give(&job_);
-  }
-  if (!is_lent_) end_of_turn();
-  return is_lent_;
+  if (state_ == State::kOpen && has_bytes_to_send()) output_.lend(fd_, *helper);
+  if (!output_.is_lent()) end_of_turn();
+  return output_.is_lent();
 }
 
 bool SocketConnection::collect(SendHelper* helper) {
-  if (!is_lent_) return true;  // it was closed
-  if (helper->take_back(&job_)) job_.run();
-  if (!job_.is_done.load(std::memory_order_acquire)) return false;
-  is_lent_ = false;
-  if (job_.pieces.capacity() > kPiecesToKeep) job_.pieces = std::vector<iovec>();
-  if (job_.sent >= 0) {
-    drop_sent(static_cast<uint64_t>(job_.sent));
-  } else if (job_.sent != -EAGAIN) {
-    abort(socket_error("the connection failed", static_cast<int>(-job_.sent)));
+  if (!output_.is_lent()) return true;  // it was closed
+  const std::optional<int64_t> sent = output_.collect(*helper);
+  if (!sent) return false;
+  if (*sent >= 0) {
+    account_->on_sent(static_cast<uint64_t>(*sent));
+  } else if (*sent != -EAGAIN) {
+    abort(socket_error("the connection failed", static_cast<int>(-*sent)));
   }
   end_of_turn();  // sends what is left, or finds out that the socket takes no more
   return true;
 }
 
-// Neither the socket nor the bytes may go while the helper sends them.
-void SocketConnection::await_helper() {
-  if (!is_lent_) return;
-  if (!hub_->helper()->take_back(&job_)) {
-    while (!job_.is_done.load(std::memory_order_acquire)) std::this_thread::yield();
-  }
-  is_lent_ = false;
-}
-
 void SocketConnection::write_out() {
-  while (state_ != State::kAborting && queued_ != 0 && !blocked_ && (!secure_ || encrypt_more())) {
-    iovec pieces[BufferQueue::kPiecesPerSend];
-    const int64_t n = send_now(fd_, out_.gather(pieces));
-    if (n >= 0) {
-      drop_sent(static_cast<uint64_t>(n));
-    } else if (n == -EAGAIN) {
-      blocked_ = over_mark_ = true;
-      account_->on_blocked(queued_);
+  while (state_ != State::kAborting && has_bytes_to_send()) {
+    const int64_t sent = output_.write(fd_);
+    if (sent >= 0) {
+      account_->on_sent(static_cast<uint64_t>(sent));
+    } else if (sent == -EAGAIN) {
+      account_->on_blocked(output_.queued());
     } else {
-      return abort(socket_error("the connection failed", static_cast<int>(-n)));
+      return abort(socket_error("the connection failed", static_cast<int>(-sent)));
     }
   }
-  maybe_writable();
-}
-
-void SocketConnection::drop_sent(uint64_t bytes) {
-  add_queued(-bytes);
-  out_.drop(bytes);
-  account_->on_sent(bytes);
-}
-
-void SocketConnection::maybe_writable() {
-  if (!over_mark_ || blocked_ || state_ != State::kOpen || queued_ > options_->limits.send_mark / 2) return;
-  over_mark_ = false;
-  accept_status(session_->on_writable());
+  if (state_ == State::kOpen && output_.take_wakeup(options_->limits.send_mark))
+    accept_status(session_->on_writable());
 }
 
 void SocketConnection::drain() {
@@ -595,10 +558,8 @@ void SocketConnection::end_session(const Status& reason) {
                    " on its peer listener (compare [peer] and [[transport]] in both plugins.toml files)" +
                    (secure_ ? ", or rejected this member's certificate (see its log)" : ""));
   }
-  await_helper();
+  output_.clear(hub_->helper());
   state_ = State::kLingering;  // whatever the session does now, nothing of it counts
-  out_ = {};
-  add_queued(-queued_);
   account_->close();
   if (secure_) end_secure_layer(why);
   if (session_) session_->on_closed(why);

@@ -15,11 +15,10 @@
 #include <optional>
 
 #include "host/address/address.h"
-#include "host/net/buffer_queue.h"
 #include "host/net/deadline_timer.h"
 #include "host/net/hub.h"
-#include "host/net/send_helper.h"
 #include "host/net/socket_input.h"
+#include "host/net/socket_output.h"
 #include "quorate/plugin/transport_close.h"
 #include "quorate/plugin/transport_intake.h"
 
@@ -45,7 +44,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   SocketConnection(Hub* hub, int fd, std::shared_ptr<const ListenOptions> options, const SocketAddress& local,
                    const SocketAddress& remote);
   // The I/O half of `loop_half`; see ThreadLink.
-  SocketConnection(Hub* hub, const SocketConnection& loop_half);
+  SocketConnection(Hub* hub, SocketConnection& loop_half);
   ~SocketConnection() override;
 
   // Both register with the loop and the hub, or close the connection.
@@ -82,7 +81,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   bool end_of_turn_with(SendHelper* helper);
   // What was left to the helper is done, here if it had not begun. False: it is at it.
   bool collect(SendHelper* helper);
-  const SendHelper::Job& job() const { return job_; }
+  const SendHelper::Job& job() const { return output_.job(); }
   void read();
   void drain();
   void abort(const plugin::Status& why);
@@ -109,10 +108,6 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
 
   bool reads() const { return is_live() || state_ == State::kLingering; }
   bool is_live() const { return state_ <= State::kOpen; }
-  void add_queued(uint64_t bytes) {  // may be negative
-    queued_ += bytes;
-    if (is_client_) hub_->queued += bytes;
-  }
   void open_account();
   uint64_t on_read(const SocketInput::Result& result);
   uint64_t read_size() const;
@@ -133,9 +128,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void accept_status(const plugin::Status& status);
   void flush_session();
   void write_out();
-  void await_helper();
-  void drop_sent(uint64_t bytes);
-  void maybe_writable();
+  bool has_bytes_to_send();
   void end_session(const plugin::Status& why);
   void linger();
   void close_socket(bool is_graceful = false);
@@ -153,7 +146,6 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void end_handshake();
   void fail_handshake(const plugin::Status& why);
   void eof_in_handshake();
-  void send_secured(const plugin::Buffer& piece);
   bool encrypt_more();
   void close_filter();
   void end_secure_layer(const plugin::Status& why);
@@ -161,8 +153,6 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   Hub* const hub_;
   int fd_;
   State state_ = State::kSniffing;
-  bool blocked_ = false;    // the kernel takes no more bytes for now
-  bool over_mark_ = false;  // on_writable is owed
   bool wants_flush_ = false;
   bool is_client_ = false;          // counted in Hub::clients
   uint64_t* counted_in_ = nullptr;  // the hub's count of its role, if it was accepted
@@ -173,11 +163,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   plugin::Ref<plugin::Session> session_;
   std::unique_ptr<SecureLayer> secure_;          // null: plaintext
   plugin::Ref<ThreadLink> to_thread_, to_loop_;  // of the loop's half and of the I/O half, if it is split
-  BufferQueue out_;
-  uint64_t queued_ = 0;   // bytes not sent: of out_, and those that secure_ has yet to encrypt
-  uint64_t most_queued_;  // as the session was told last: when there are fewer it hears of it
-  SendHelper::Job job_;
-  bool is_lent_ = false;  // what job_ names is the helper's
+  SocketOutput output_;
   // The I/O half has no `own_account_`, and reports to its link's.
   plugin::Ref<flow::Account> own_account_;
   flow::TransportAccount* account_ = nullptr;

@@ -44,8 +44,7 @@ void SocketConnection::SecureLayer::to_wire(plugin::View<Buffer> bytes) noexcept
   if (connection->state_ == State::kLingering) return;
   for (const Buffer& piece : bytes) {
     if (piece.empty()) continue;
-    connection->add_queued(piece.size());
-    connection->out_.push(piece);
+    connection->output_.push(piece);
   }
 }
 
@@ -95,14 +94,14 @@ void SocketConnection::run_filter(ByteView bytes) {
   SecureLayer& layer = *secure_;
   if (!bytes.empty()) layer.has_received = true;
   if (layer.received.empty()) layer.received.swap(hub_->plaintext);  // an idle connection owns no buffer
-  const size_t queued_pieces = out_.pieces();
+  const size_t queued_pieces = output_.ready_pieces();
   Status status;
   {
     const FilterCall call(hub_->options.offload, this);
     status = bytes.empty() ? layer.filter->resume(&layer) : layer.filter->from_wire(bytes, &layer);
   }
   std::vector<uint8_t> received = std::exchange(layer.received, {});
-  if (out_.pieces() != queued_pieces && !blocked_) hub_->mark_dirty(this);
+  if (output_.ready_pieces() != queued_pieces && !output_.is_blocked()) hub_->mark_dirty(this);
   if (status.ok() && !layer.is_secured && !received.empty())
     status = Status(Code::kInternal, "the auth plugin delivered data before the end of its handshake");
   if (status.ok() && state_ == State::kSecuring && layer.is_secured) end_handshake();
@@ -144,7 +143,7 @@ void SocketConnection::end_handshake() {
 // A graceful close, so that the other side gets the alert rather than a reset.
 void SocketConnection::fail_handshake(const Status& why) {
   secure_->ticket.reset();
-  if (queued_ != 0)
+  if (output_.queued() != 0)
     close(plugin::CloseMode::kGraceful);
   else
     abort(why);
@@ -163,22 +162,20 @@ void SocketConnection::eof_in_handshake() {
   fail_handshake(Status(Code::kIo, "the other side closed the connection during the TLS handshake"));
 }
 
-void SocketConnection::send_secured(const Buffer& piece) { secure_->unsent.push(piece); }
-
 // False: there is nothing for the socket.
 bool SocketConnection::encrypt_more() {
   SecureLayer& layer = *secure_;
-  while (out_.empty() && !layer.unsent.empty()) {
+  while (output_.ready_pieces() == 0 && !layer.unsent.empty()) {
     const uint64_t before = layer.unsent.bytes();
     const FilterCall call(hub_->options.offload, this);
     const Status status = layer.unsent.encrypt_some(layer.filter.get(), &layer);
-    add_queued(layer.unsent.bytes() - before);
+    output_.remove_plaintext(before - layer.unsent.bytes());
     if (!status.ok()) {
       accept_status(status);
       return false;
     }
   }
-  return !out_.empty();
+  return output_.ready_pieces() != 0;
 }
 
 // Queues the filter's last words, if the connection still sends.

@@ -17,6 +17,10 @@ struct SocketConnection::SecureLayer final : plugin::FilterSink {
     received.insert(received.end(), bytes.data, bytes.data + bytes.size);
   }
   void secured(plugin::ByteView protocol, plugin::ByteView name) noexcept override;
+  void send(const plugin::Buffer& piece) {
+    connection->output_.add_plaintext(piece.size());
+    unsent.push(piece);
+  }
 
   SocketConnection* const connection;
   plugin::Ref<plugin::Filter> filter;  // null once it is closed

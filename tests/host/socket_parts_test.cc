@@ -7,6 +7,7 @@
 #include "host/net/offer_table.h"
 #include "host/net/sniff.h"
 #include "host/net/socket_input.h"
+#include "host/net/socket_output.h"
 #include "support/host/echo_transport.h"
 #include "support/manual_executor.h"
 
@@ -129,6 +130,62 @@ TEST(DeadlineTimer, SetsItsTimerOnlyForAnEarlierDeadline) {
   set(start_ns + 200);
   timer.cancel(executor);
   EXPECT_EQ(executor.next_timer(), 0u);
+}
+
+plugin::Buffer piece_of(size_t size) { return plugin::Buffer::copy_of(bytes_of(std::string(size, 'x'))); }
+
+TEST(SocketOutput, WakesItsSenderOnceWhenAFullSocketHasDrained) {
+  constexpr uint64_t kMark = 64 << 10;
+  const SocketPair sockets;
+  SocketOutput output(kMark);
+  uint64_t total = 0;
+  output.count_in(&total);
+  for (int64_t sent = 0; sent >= 0; sent = output.write(sockets.fd())) output.push(piece_of(1000));
+  ASSERT_TRUE(output.is_blocked());
+  EXPECT_EQ(total, output.queued());
+  EXPECT_EQ(output.report_backlog(kMark), kMark);
+  EXPECT_FALSE(output.take_wakeup(kMark));
+
+  for (char buffer[4096]; read(sockets.peer(), buffer, sizeof buffer) > 0;) {
+  }
+  EXPECT_TRUE(output.unblock());
+  EXPECT_GT(output.write(sockets.fd()), 0);
+  EXPECT_EQ(total, 0u);
+  EXPECT_TRUE(output.take_wakeup(kMark));
+  EXPECT_FALSE(output.take_wakeup(kMark));
+}
+
+TEST(SocketOutput, AsksForLessWhileMuchIsQueuedForOtherClients) {
+  constexpr uint64_t kMark = 64 << 10;
+  SocketOutput output(kMark);
+  uint64_t total = 0;
+  output.count_in(&total);
+  output.add_plaintext(5000);
+  EXPECT_EQ(output.report_backlog(kMark), 5000u);
+  EXPECT_FALSE(output.take_wakeup(kMark));
+  total += 100 << 20;
+  EXPECT_EQ(output.report_backlog(kMark), kMark);
+  EXPECT_TRUE(output.take_wakeup(kMark));
+}
+
+TEST(SocketOutput, GetsBackWhatItHasLent) {
+  const SocketPair sockets;
+  SendHelper helper([] {});
+  SocketOutput output(1000);
+  output.push(piece_of(10));
+  output.lend(sockets.fd(), helper);
+  output.push(piece_of(7));
+  std::optional<int64_t> sent;
+  while (!sent) sent = output.collect(helper);
+  EXPECT_EQ(*sent, 10);
+  EXPECT_EQ(SocketOutput(output.hand_off()).queued(), 7u);
+  EXPECT_EQ(output.queued(), 0u);
+
+  output.push(piece_of(3));
+  output.lend(sockets.fd(), helper);
+  output.clear(&helper);
+  EXPECT_FALSE(output.is_lent());
+  EXPECT_EQ(output.queued(), 0u);
 }
 
 }  // namespace

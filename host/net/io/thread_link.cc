@@ -42,9 +42,6 @@ ThreadLink::ThreadLink(SocketConnection* connection, IoThread* thread)
   remote_account().set_owner(io_half_.get());
   io_half_->account_ = &remote_account();
   io_half_->input_ = loop_half_.input_.hand_off();
-  loop_half_.blocked_ = false;
-  loop_half_.add_queued(-loop_half_.queued_);
-  io_half_->out_ = std::exchange(loop_half_.out_, {});
   if (!loop_half_.secure_) return;
   io_half_->secure_ = std::make_unique<SocketConnection::SecureLayer>(io_half_.get());
   io_half_->secure_->filter = loop_half_.secure_->filter;
@@ -55,7 +52,7 @@ ThreadLink::ThreadLink(SocketConnection* connection, IoThread* thread)
 void ThreadLink::start(plugin::Transport* instance, plugin::ByteView first) {
   const Ref<SocketConnection> half = io_half_;
   half->to_loop_ = Ref<ThreadLink>::share(this);
-  half->add_queued(half->out_.bytes());
+  half->output_.count_in(&half->hub_->queued);
   half->hub_->add(half.get());
   half->hub_->mark_dirty(half.get());
   half->start_session(instance, this, this, first, {});
