@@ -30,4 +30,20 @@ class AuthOffload final : public plugin::Counted<plugin::Offload> {
   uint32_t other_jobs_ = 0;
 };
 
+// While this lives, the jobs that the offload service is given belong to that connection's filter.
+class FilterCall {
+ public:
+  FilterCall(AuthOffload* offload, SocketConnection* connection) : offload_(offload) {
+    if (offload_ != nullptr) offload_->current = connection;
+  }
+  ~FilterCall() {
+    if (offload_ != nullptr) offload_->current = nullptr;
+  }
+  FilterCall(const FilterCall&) = delete;
+  FilterCall& operator=(const FilterCall&) = delete;
+
+ private:
+  AuthOffload* const offload_;
+};
+
 }  // namespace quorate::host

@@ -13,8 +13,8 @@
 
 #include "base/assert.h"
 #include "base/durations.h"
+#include "host/net/auth_offload.h"
 #include "host/net/io/thread_link.h"
-#include "host/net/secure_layer.h"
 #include "host/net/sniff.h"
 #include "quorate/plugin/prefetch.h"
 
@@ -44,6 +44,15 @@ constexpr std::string_view kNoHttp1 =
     "no transport of this port speaks HTTP/1.1; add transport-http to plugins.toml, or use gRPC (etcdctl)\n";
 
 }  // namespace
+
+std::string alpn_of(const std::vector<plugin::Transport*>& transports) {
+  std::string all;
+  for (plugin::Transport* transport : transports) {
+    const ByteView names = transport->alpn();
+    if (!names.empty()) all.append(all.empty() ? "" : ",").append(names.chars(), names.size);
+  }
+  return all;
+}
 
 Status socket_error(const char* what, int error) {
   return Status(error == ENOSPC ? Code::kNoSpace : Code::kIo,
@@ -131,8 +140,8 @@ void SocketConnection::accept() {
 void SocketConnection::connect(const DialOptions& options, std::optional<uint64_t> offer_as,
                                Net::Connected connected, Net::Closed closed) {
   if (const Status status = register_socket(); !status.ok()) return connected(status, nullptr);
-  Secured begin = [this, options, offer_as, connected = std::move(connected),
-                   closed = std::move(closed)](const Status& secured) mutable {
+  SecureLayer::OnSecured begin = [this, options, offer_as, connected = std::move(connected),
+                                  closed = std::move(closed)](const Status& secured) mutable {
     if (!secured.ok())
       return connected(
           Status(Code::kRetryable, "dial " + options.address + ": TLS handshake failed: " + secured.text()),
@@ -208,7 +217,6 @@ Status SocketConnection::take(const DialOptions& options, Net::Closed closed,
 }
 
 // ---- What sessions call
-// ----------------------------------------------------------------------------------------
 
 uint64_t SocketConnection::now_ns() noexcept {
   return state_ == State::kClosed ? closed_at_ : hub_->now_ns();
@@ -244,7 +252,7 @@ void* SocketConnection::query(const char* id) noexcept {
   if (std::strcmp(id, plugin::Room::kId) == 0) return static_cast<plugin::Room*>(account_);
   if (std::strcmp(id, UploadBudget::kId) == 0) return static_cast<UploadBudget*>(this);
   if (std::strcmp(id, TotalUploadBudget::kId) == 0) return static_cast<TotalUploadBudget*>(this);
-  if (secure_ && std::strcmp(id, plugin::ClientCertificate::kId) == 0) return secure_->certificate.get();
+  if (secure_ && std::strcmp(id, plugin::ClientCertificate::kId) == 0) return secure_->certificate();
   return std::strcmp(id, CloseLog::kId) == 0 ? static_cast<CloseLog*>(this) : nullptr;
 }
 
@@ -289,7 +297,6 @@ void SocketConnection::abort(const Status& why) {
 }
 
 // ---- Reading
-// ----------------------------------------------------------------------------------------------------
 
 void SocketConnection::on_ready(uint32_t events) noexcept {
   if (to_thread_) return to_thread_->on_ready(events);
@@ -466,7 +473,6 @@ void SocketConnection::accept_status(const Status& status) {
 }
 
 // ---- Writing and closing
-// ------------------------------------------------------------------------------------------
 
 void SocketConnection::end_of_turn() {
   if (output_.is_lent()) return;  // collect() comes back to it
@@ -593,8 +599,114 @@ void SocketConnection::close_socket(bool is_graceful) {
   hub_->remove(this);
 }
 
+// ---- TLS
+
+void SocketConnection::begin_handshake(plugin::Channel* channel, const std::string& server_name,
+                                       const std::string& alpn, SecureLayer::OnSecured on_secured) {
+  const bool is_dialled = static_cast<bool>(on_secured);
+  HandshakeLimiter::Ticket ticket = is_dialled ? nullptr : hub_->handshakes.try_begin(remote_, to_peer());
+  const bool is_admitted = is_dialled || ticket;
+  secure_ = std::make_unique<SecureLayer>(output_, std::move(ticket), std::move(on_secured));
+  state_ = State::kSecuring;
+  set_deadline(now_ns() + hub_->options.tls_timeout_ns);
+  if (!is_admitted) return fail_handshake(Status(Code::kBusy, "too many TLS handshakes are in progress"));
+  Status status;
+  {
+    const FilterCall call(hub_->options.offload, this);
+    status = secure_->open(*channel, info_, server_name, alpn);
+  }
+  if (!status.ok()) return fail_handshake(status);
+  if (is_dialled) run_filter({});
+}
+
+void SocketConnection::on_filter_job_begun() {
+  if (state_ == State::kSecuring && !secure_->is_secured()) input_.pause();
+}
+
+void SocketConnection::on_filter_job_done() {
+  if (!is_live() || to_thread_) return;
+  if (state_ == State::kSecuring) resume_read();
+  run_filter({});
+}
+
+// Without bytes, it resumes the filter.
+void SocketConnection::run_filter(ByteView bytes) {
+  if (!is_live()) return;
+  std::vector<uint8_t> plaintext = std::exchange(hub_->plaintext, {});
+  const size_t pieces_before = output_.ready_pieces();
+  Status status;
+  {
+    const FilterCall call(hub_->options.offload, this);
+    status = secure_->decrypt(bytes, &plaintext);
+  }
+  if (output_.ready_pieces() != pieces_before && !output_.is_blocked()) hub_->mark_dirty(this);
+  if (status.ok() && state_ == State::kSecuring && secure_->is_secured()) end_handshake();
+  if (!status.ok()) {
+    heard_ = true;  // the status says more than "closed without a response"
+    state_ == State::kSecuring ? fail_handshake(status) : accept_status(status);
+  } else if (!plaintext.empty()) {
+    deliver_plaintext({plaintext.data(), plaintext.size()});
+  }
+  plaintext.clear();
+  hub_->plaintext.swap(plaintext);
+  check_filter_end();
+}
+
+void SocketConnection::check_filter_end() {
+  if (!is_live() || input_.has_ended() || !secure_->has_ended()) return;
+  input_.end();
+  got_eof();
+}
+
+void SocketConnection::end_handshake() {
+  SecureLayer::OnSecured on_secured = secure_->end_handshake();
+  secure_->describe(&info_);
+  state_ = State::kSniffing;
+  const uint64_t timeout = on_secured ? 0 : options_->limits.handshake_timeout_ns;
+  set_deadline(timeout == 0 ? 0 : now_ns() + timeout);
+  if (on_secured) on_secured(Status());
+}
+
+// A graceful close, so that the other side gets the alert rather than a reset.
+void SocketConnection::fail_handshake(const Status& why) {
+  SecureLayer::OnSecured on_secured = secure_->end_handshake();
+  if (output_.queued() != 0)
+    close(plugin::CloseMode::kGraceful);
+  else
+    abort(why);
+  if (on_secured) return on_secured(why);
+  hub_->log.write(
+      CauseLog::Cause::kTls, now_ns(),
+      to_peer() ? "rejected connection on peer endpoint" : "rejected connection on client endpoint", remote_,
+      why.text());
+}
+
+void SocketConnection::eof_in_handshake() {
+  if (secure_->is_dialling())
+    return fail_handshake(
+        Status(Code::kIo, "the peer closed the connection; it may be listening on an http URL"));
+  if (!secure_->has_received()) return abort(Status());  // a load balancer's probe
+  fail_handshake(Status(Code::kIo, "the other side closed the connection during the TLS handshake"));
+}
+
+// Returns whether the output has something for the socket.
+bool SocketConnection::encrypt_more() {
+  const FilterCall call(hub_->options.offload, this);
+  const Status status = secure_->encrypt();
+  accept_status(status);
+  return status.ok() && output_.ready_pieces() != 0;
+}
+
+void SocketConnection::close_filter() { to_loop_ ? secure_->release() : secure_->close(); }
+
+void SocketConnection::end_secure_layer(const Status& why) {
+  SecureLayer::OnSecured on_secured = secure_->end_handshake();
+  secure_->stop_sending();
+  close_filter();
+  if (on_secured) on_secured(why.ok() ? Status(Code::kIo, "the server is shutting down") : why);
+}
+
 // ---- Time
-// -------------------------------------------------------------------------------------------------------
 
 void SocketConnection::set_deadline(uint64_t at_ns) {
   deadline_.set(*hub_->executor, at_ns, [this] { on_deadline(); });

@@ -5,7 +5,7 @@
 //        └───────┴──▶ aborting
 //        ────────────────────────────────────────────────────────────────────────────────────▲
 //
-// A connection with a channel is securing before all that (secure_layer.cc). Where a listener also takes
+// A connection with a channel is securing before all that. Where a listener also takes
 // plaintext, it is sniffing until its first byte tells which it is.
 //
 // Sessions are told at the end of the turn (Hub::on_turn_end) or straight from the socket's readiness, so no
@@ -17,6 +17,7 @@
 #include "host/address/address.h"
 #include "host/net/deadline_timer.h"
 #include "host/net/hub.h"
+#include "host/net/secure_layer.h"
 #include "host/net/socket_input.h"
 #include "host/net/socket_output.h"
 #include "quorate/plugin/transport_close.h"
@@ -25,8 +26,6 @@
 namespace quorate::host {
 
 class ThreadLink;
-
-inline constexpr char kNoFilter[] = "the URL needs TLS, but the auth plugin is configured for plaintext";
 
 plugin::Status socket_error(const char* what, int error);
 
@@ -135,12 +134,9 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void set_deadline(uint64_t at_ns);
   void on_deadline();
 
-  // In secure_layer.cc.
-  struct SecureLayer;
-  using Secured = UniqueFunction<void(const plugin::Status&)>;
   // `on_secured` is empty on the server side.
   void begin_handshake(plugin::Channel* channel, const std::string& server_name, const std::string& alpn,
-                       Secured on_secured);
+                       SecureLayer::OnSecured on_secured);
   void run_filter(plugin::ByteView bytes);
   void check_filter_end();
   void end_handshake();

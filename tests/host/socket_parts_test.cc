@@ -5,6 +5,7 @@
 #include "host/net/deadline_timer.h"
 #include "host/net/handshake_limiter.h"
 #include "host/net/offer_table.h"
+#include "host/net/secure_layer.h"
 #include "host/net/sniff.h"
 #include "host/net/socket_input.h"
 #include "host/net/socket_output.h"
@@ -186,6 +187,62 @@ TEST(SocketOutput, GetsBackWhatItHasLent) {
   output.clear(&helper);
   EXPECT_FALSE(output.is_lent());
   EXPECT_EQ(output.queued(), 0u);
+}
+
+// Secures at its first read, passes bytes through unchanged, and says "bye" when it is closed.
+class PassingFilter final : public plugin::Counted<plugin::Filter> {
+ public:
+  plugin::Status from_wire(plugin::ByteView bytes, plugin::FilterSink* sink) noexcept override {
+    if (bytes.data[0] == 'S') sink->secured(bytes_of("h2"), bytes_of("alice"));
+    sink->plaintext(bytes);
+    return {};
+  }
+  plugin::Status to_wire(plugin::View<plugin::Buffer> bytes, plugin::FilterSink* sink) noexcept override {
+    sink->to_wire(bytes);
+    return {};
+  }
+  plugin::Status resume(plugin::FilterSink*) noexcept override { return {}; }
+  plugin::Status close(plugin::FilterSink* sink) noexcept override {
+    const plugin::Buffer bye = plugin::Buffer::copy_of(bytes_of("bye"));
+    return to_wire({&bye, 1}, sink);
+  }
+};
+
+class PassingChannel final : public plugin::Counted<plugin::Channel> {
+ public:
+  plugin::Status secure(const plugin::ConnectionInfo&, plugin::Side, plugin::ByteView, plugin::ByteView,
+                        plugin::Filter** out) noexcept override {
+    *out = new PassingFilter;
+    return {};
+  }
+};
+
+TEST(SecureLayer, DeliversNothingBeforeTheHandshakeAndEncryptsOnDemand) {
+  HandshakeLimiter limiter(1, 1);
+  SocketOutput output(1000);
+  SecureLayer layer(output, limiter.try_begin("host:1", false), nullptr);
+  plugin::ConnectionInfo info;
+  ASSERT_TRUE(layer.open(*plugin::make<PassingChannel>(), info, "", "h2").ok());
+  std::vector<uint8_t> early, plaintext;
+  EXPECT_EQ(layer.decrypt(bytes_of("early"), &early).code(), plugin::Code::kInternal);
+  EXPECT_TRUE(layer.decrypt(bytes_of("Secret"), &plaintext).ok());
+  EXPECT_EQ(plaintext.size(), 6u);
+  layer.describe(&info);
+  EXPECT_EQ(std::string_view(info.principal.chars(), info.principal.size), "alice");
+  EXPECT_FALSE(limiter.try_begin("host:2", false));
+  EXPECT_FALSE(layer.end_handshake());
+  EXPECT_TRUE(limiter.try_begin("host:2", false));
+  EXPECT_FALSE(layer.can_hand_off());
+
+  layer.send(piece_of(10));
+  EXPECT_EQ(output.queued(), 10u);
+  EXPECT_EQ(output.ready_pieces(), 0u);
+  EXPECT_TRUE(layer.encrypt().ok());
+  EXPECT_EQ(output.queued(), 10u);
+  EXPECT_EQ(output.ready_pieces(), 1u);
+  layer.close();
+  layer.close();
+  EXPECT_EQ(output.queued(), 13u);
 }
 
 }  // namespace

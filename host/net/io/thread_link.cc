@@ -3,7 +3,6 @@
 #include <cerrno>
 
 #include "host/net/io/io_threads.h"
-#include "host/net/secure_layer.h"
 
 namespace quorate::host {
 namespace {
@@ -18,9 +17,7 @@ bool ThreadLink::hand_over(SocketConnection* connection, plugin::Transport* tran
                            plugin::ByteView rest) {
   IoThreads* const threads = connection->hub_->io_threads();
   if (threads == nullptr || !connection->is_client()) return false;
-  if (const auto& secure = connection->secure_;
-      secure && (secure->movable == nullptr || !secure->movable->can_move()))
-    return false;
+  if (connection->secure_ && !connection->secure_->can_hand_off()) return false;
   IoThread* const thread = threads->least_used();
   plugin::Transport* const instance = thread->instance_of(transport);
   if (instance == nullptr) return false;
@@ -42,11 +39,8 @@ ThreadLink::ThreadLink(SocketConnection* connection, IoThread* thread)
   remote_account().set_owner(io_half_.get());
   io_half_->account_ = &remote_account();
   io_half_->input_ = loop_half_.input_.hand_off();
-  if (!loop_half_.secure_) return;
-  io_half_->secure_ = std::make_unique<SocketConnection::SecureLayer>(io_half_.get());
-  io_half_->secure_->filter = loop_half_.secure_->filter;
-  io_half_->secure_->end = std::exchange(loop_half_.secure_->end, nullptr);
-  io_half_->secure_->is_secured = true;
+  if (loop_half_.secure_)
+    io_half_->secure_ = std::make_unique<SecureLayer>(io_half_->output_, loop_half_.secure_->hand_off());
 }
 
 void ThreadLink::start(plugin::Transport* instance, plugin::ByteView first) {
