@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/durations.h"
 #include "host/net/auth_offload.h"
+#include "host/net/io/io_threads.h"
 #include "host/net/io/thread_link.h"
 #include "host/net/sniff.h"
 #include "quorate/plugin/prefetch.h"
@@ -91,15 +92,19 @@ SocketConnection::SocketConnection(Hub* hub, int fd, std::shared_ptr<const Liste
   }
 }
 
-SocketConnection::SocketConnection(Hub* hub, SocketConnection& loop_half)
+SocketConnection::SocketConnection(Hub* hub, SocketHandoff handoff, flow::TransportAccount* account)
     : hub_(hub),
-      fd_(loop_half.fd_),
+      fd_(handoff.fd),
       state_(State::kOpen),
       is_client_(true),
-      output_(loop_half.output_.hand_off()),
-      info_(loop_half.info_),
-      options_(loop_half.options_),
-      remote_(loop_half.remote_) {}
+      input_(handoff.input),
+      output_(std::move(handoff.output)),
+      account_(account),
+      info_(handoff.info),
+      options_(std::move(handoff.options)),
+      remote_(std::move(handoff.remote)) {
+  if (handoff.tls) secure_ = std::make_unique<SecureLayer>(output_, std::move(*handoff.tls));
+}
 
 SocketConnection::~SocketConnection() {
   QUORATE_ASSERT(fd_ < 0, "a connection dies only after it was closed");
@@ -112,12 +117,16 @@ void SocketConnection::open_account() {
   account_ = own_account_.get();
 }
 
+Status SocketConnection::watch() {
+  if (hub_->executor->watch(fd_, this)) return {};
+  return socket_error("cannot register the socket with epoll", errno);
+}
+
 Status SocketConnection::register_socket() {
   open_account();
   hub_->add(this);
-  if (hub_->executor->watch(fd_, this)) return {};
-  Status status = socket_error("cannot register the socket with epoll", errno);
-  finish_now(status);
+  Status status = watch();
+  if (!status.ok()) finish_now(status);
   return status;
 }
 
@@ -435,7 +444,7 @@ void SocketConnection::serve(plugin::Transport* transport, ByteView first, ByteV
   set_deadline(0);
   is_offer_ = false;
   if (closed_) std::exchange(closed_, nullptr)(Status());  // what was offered is taken
-  if (!ThreadLink::hand_over(this, transport, first, rest))
+  if (!move_to_thread(transport, first, rest))
     start_session(transport, hub_->handler, options_->http, first, rest);
   first_bytes_ = std::vector<uint8_t>();
 }
@@ -587,9 +596,9 @@ void SocketConnection::close_socket(bool is_graceful) {
   closed_at_ = hub_->now_ns();
   state_ = State::kClosed;
   deadline_.cancel(*hub_->executor);
-  hub_->executor->unwatch(fd_, this);
+  unwatch();
   if (to_loop_)
-    to_loop_->hand_back(is_graceful);
+    to_loop_->hand_back(is_graceful, input_.has_ended());
   else
     ::close(fd_);
   fd_ = -1;
@@ -704,6 +713,44 @@ void SocketConnection::end_secure_layer(const Status& why) {
   secure_->stop_sending();
   close_filter();
   if (on_secured) on_secured(why.ok() ? Status(Code::kIo, "the server is shutting down") : why);
+}
+
+// ---- I/O threads
+
+// Returns false if the connection must stay on the main loop.
+bool SocketConnection::move_to_thread(plugin::Transport* transport, ByteView first, ByteView rest) {
+  IoThreads* const threads = hub_->io_threads();
+  if (threads == nullptr || !is_client_ || (secure_ && !secure_->can_hand_off())) return false;
+  IoThread* const thread = threads->least_used();
+  plugin::Transport* const instance = thread->instance_of(transport);
+  if (instance == nullptr) return false;
+  SocketHandoff handoff{.fd = fd_,
+                        .input = input_.hand_off(),
+                        .output = output_.hand_off(),
+                        .tls = secure_ ? std::optional(secure_->hand_off()) : std::nullopt,
+                        .info = info_,
+                        .options = options_,
+                        .remote = remote_};
+  to_thread_ = plugin::make<ThreadLink>(this, thread, std::move(handoff));
+  to_thread_->start(instance, first, rest);
+  return true;
+}
+
+void SocketConnection::start_on_thread(ThreadLink* link, plugin::Transport* transport, ByteView first) {
+  to_loop_ = plugin::Ref<ThreadLink>::share(link);
+  output_.count_in(&hub_->queued);
+  hub_->add(this);
+  hub_->mark_dirty(this);
+  start_session(transport, link, link, first, {});
+  if (secure_) check_filter_end();
+  read();
+}
+
+void SocketConnection::return_from_thread(bool is_graceful, bool has_eof) {
+  to_thread_.reset();
+  if (has_eof) input_.end();
+  if (is_graceful && is_live() && watch().ok()) return close(plugin::CloseMode::kGraceful);
+  finish_now({});
 }
 
 // ---- Time

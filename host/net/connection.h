@@ -8,6 +8,9 @@
 // A connection with a channel is securing before all that. Where a listener also takes
 // plaintext, it is sniffing until its first byte tells which it is.
 //
+// This class makes those transitions, and its parts do the rest: SocketInput reads, SocketOutput writes,
+// SecureLayer runs TLS, sniff() recognizes the protocol, and DeadlineTimer limits the time in each state.
+//
 // Sessions are told at the end of the turn (Hub::on_turn_end) or straight from the socket's readiness, so no
 // method here ever calls back into its caller.
 #pragma once
@@ -26,6 +29,7 @@
 namespace quorate::host {
 
 class ThreadLink;
+struct SocketHandoff;
 
 plugin::Status socket_error(const char* what, int error);
 
@@ -42,8 +46,8 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   // Takes the descriptor over.
   SocketConnection(Hub* hub, int fd, std::shared_ptr<const ListenOptions> options, const SocketAddress& local,
                    const SocketAddress& remote);
-  // The I/O half of `loop_half`; see ThreadLink.
-  SocketConnection(Hub* hub, SocketConnection& loop_half);
+  // The half of a connection that an I/O thread serves; see ThreadLink. It reports to `account`.
+  SocketConnection(Hub* hub, SocketHandoff handoff, flow::TransportAccount* account);
   ~SocketConnection() override;
 
   // Both register with the loop and the hub, or close the connection.
@@ -90,6 +94,14 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   uint64_t open_calls() const override { return session_ ? session_->open_calls() : 0; }
   void close_as_stalled(uint64_t charged) override;
 
+  // For ThreadLink.
+  void start_on_thread(ThreadLink* link, plugin::Transport* transport, plugin::ByteView first);
+  void return_from_thread(bool is_graceful, bool has_eof);
+  ThreadLink* link_to_loop() const { return to_loop_.get(); }
+  plugin::Status watch();  // on the executor of this half
+  void unwatch() { hub_->executor->unwatch(fd_, this); }
+  void accept_status(const plugin::Status& status);  // an error is logged, and aborts the connection
+
   // For AuthOffload.
   void on_filter_job_begun();
   void on_filter_job_done();
@@ -102,7 +114,6 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   size_t position = 0;      // in Hub::all
 
  private:
-  friend class ThreadLink;
   enum class State : uint8_t { kSecuring, kSniffing, kOpen, kClosing, kAborting, kLingering, kClosed };
 
   bool reads() const { return is_live() || state_ == State::kLingering; }
@@ -121,10 +132,10 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   plugin::Status call_on(const DialOptions& options, Net::Closed closed, plugin::ClientSession** session);
   void refuse(plugin::ByteView first);
   void serve(plugin::Transport* transport, plugin::ByteView first, plugin::ByteView rest);
+  bool move_to_thread(plugin::Transport* transport, plugin::ByteView first, plugin::ByteView rest);
   void start_session(plugin::Transport* transport, plugin::CallHandler* calls, plugin::HttpHandler* requests,
                      plugin::ByteView first, plugin::ByteView rest);
   void got_eof();
-  void accept_status(const plugin::Status& status);
   void flush_session();
   void write_out();
   bool has_bytes_to_send();
@@ -151,9 +162,10 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   State state_ = State::kSniffing;
   bool wants_flush_ = false;
   bool is_client_ = false;          // counted in Hub::clients
-  uint64_t* counted_in_ = nullptr;  // the hub's count of its role, if it was accepted
   bool heard_ = false;              // the peer has sent something
   bool is_full_ = false;            // of calls, as the log was told
+  bool is_offer_ = false;           // ours, or a member's, and nobody has called yet
+  uint64_t* counted_in_ = nullptr;  // the hub's count of its role, if it was accepted
 
   SocketInput input_;
   plugin::Ref<plugin::Session> session_;
@@ -174,7 +186,6 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   std::string remote_;
   Net::Closed closed_;
   std::string dialled_with_;  // the transport's name
-  bool is_offer_ = false;     // ours, or a member's, and nobody has called yet
 };
 
 }  // namespace quorate::host

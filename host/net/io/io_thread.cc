@@ -90,7 +90,7 @@ void IoThread::stop() {
   executor_.post([] {});
   thread_.join();
   bridge_->drain();
-  for (SocketConnection* io_half : hub_->all) ThreadLink::watch_on_loop(io_half);
+  for (SocketConnection* io_half : hub_->all) io_half->link_to_loop()->watch_on_loop();
   executor_.again();
 }
 

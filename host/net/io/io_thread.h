@@ -33,6 +33,7 @@ class IoThread {
   // Null: the transport must stay on the main loop.
   plugin::Transport* instance_of(plugin::Transport* root);
   Bridge* bridge() { return bridge_.get(); }
+  Hub& main_hub() { return main_; }
   Hub* hub() { return hub_.get(); }  // to be used only by tasks of the bridge
 
   uint64_t connections = 0;

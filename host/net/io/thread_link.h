@@ -5,6 +5,7 @@
 
 #include "host/bridge/bridge.h"
 #include "host/net/connection.h"
+#include "host/net/io/socket_handoff.h"
 
 namespace quorate::host {
 
@@ -12,24 +13,23 @@ class IoThread;
 
 class ThreadLink final : public BridgedConnection {
  public:
-  // [loop] Has a thread serve the connection, whose first bytes were `first` and `rest`. False: it must stay.
-  static bool hand_over(SocketConnection* connection, plugin::Transport* transport, plugin::ByteView first,
-                        plugin::ByteView rest);
+  // [loop] Builds the I/O half from `handoff`.
+  ThreadLink(SocketConnection* loop_half, IoThread* thread, SocketHandoff handoff);
+  // [loop] Has the thread begin a session of its own `instance` of the transport, with the bytes so far.
+  void start(plugin::Transport* instance, plugin::ByteView first, plugin::ByteView rest);
 
   // [loop] The loop watches the socket until its first event while the thread runs, so idle ones never move.
   void on_ready(uint32_t events);
   // [loop] After the thread has stopped.
-  static void watch_on_loop(SocketConnection* io_half);
+  void watch_on_loop();
 
   // [loop] Runs `action` on the I/O half, unless that has closed by then.
   void forward(UniqueFunction<void(SocketConnection&)> action);
 
   // [io] The session has ended, and the socket is no longer watched. `is_graceful`: all its bytes were sent.
-  void hand_back(bool is_graceful);
+  void hand_back(bool is_graceful, bool has_eof);
 
  private:
-  ThreadLink(SocketConnection* connection, IoThread* thread);
-  void start(plugin::Transport* instance, plugin::ByteView first);
   void on_output(uint64_t bytes) override;
   void on_received(uint64_t bytes) override;
   void take_back(bool is_graceful, bool has_eof);
