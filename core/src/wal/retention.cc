@@ -27,7 +27,7 @@ void Writer::check_reserve() {
   const uint64_t now = runtime_.executor->clock().monotonic_ns();
   if (retained_.empty() || now < next_reserve_check_ns_) return;
   next_reserve_check_ns_ = UINT64_MAX;
-  offload_retrying(
+  jobs_.run_retrying(
       Lane::kBulk,
       [d = directory_, reserve = kReserveSegments * options_.segment_bytes] {
         return d.has_free_space(reserve) ? Status() : Status(plugin::Code::kNoSpace);
@@ -68,7 +68,7 @@ void Writer::prune_retained(bool all) {
     retained_.pop_front();
   }
   if (up_to == 0) return;
-  offload_retrying(
+  jobs_.run_retrying(
       Lane::kBulk, [d = directory_, up_to] { return d.remove_retained(up_to); },
       [this](const Status& s) {
         // The next removal or the next start tries again.
@@ -86,7 +86,7 @@ void Writer::read(const EntryRange& range, const ReadCursor& cursor, uint64_t by
   }
   if (cursor.next == range.first && cursor.sequence >= from.sequence) from = cursor;
   auto result = std::make_shared<ReadResult>();
-  offload_retrying(
+  jobs_.run_retrying(
       Lane::kRead,
       [d = directory_, range, from, last = segments_.back().sequence, bytes, result] {
         return read_range(d, range, from, last, bytes, result.get());

@@ -18,8 +18,6 @@ namespace {
 constexpr uint64_t kEntryFixed = kRecordFixed + 16;
 constexpr size_t kSparesAhead = 2;
 constexpr uint64_t kClaimRetryNs = 1'000'000'000;
-constexpr uint64_t kOpenRetryNs = 50'000'000;
-constexpr uint64_t kWarningIntervalNs = 10'000'000'000;
 constexpr uint64_t kBytesKept = 1 << 20;  // of a batch's memory, for the next one
 constexpr uint64_t kBytesKeptWhileBusy = 4 << 20;
 // Zero-filling saves a fixed time per sync and doubles the bytes written: it pays for small batches only.
@@ -85,38 +83,9 @@ Stats Writer::stats() const {
 
 void Writer::close() {
   closed_ = true;
+  jobs_.close();
   set_waiting_since(0);
   queue_.clear();
-}
-
-void Writer::offload(Lane lane, Work work, UniqueFunction<void(const Status&)> done) {
-  auto status = std::make_shared<Status>();
-  runtime_.executor->offload(
-      lane, [status, work = std::move(work)]() mutable { *status = work(); },
-      [self = shared_from_this(), status, done = std::move(done)]() mutable {
-        if (!self->closed_) done(*status);
-      });
-}
-
-void Writer::offload_retrying(Lane lane, Work work, UniqueFunction<void(const Status&)> done) {
-  auto shared = std::make_shared<Work>(std::move(work));
-  auto attempt = [shared] { return (*shared)(); };
-  offload(lane, attempt, [this, lane, shared, done = std::move(done)](const Status& s) mutable {
-    if (s.code() != Code::kBusy) return done(s);
-    if (runtime_.log != nullptr && now() >= next_warning_ns_) {
-      next_warning_ns_ = now() + kWarningIntervalNs;
-      const std::string text = std::string("the write-ahead log is waiting for a free file descriptor: ") +
-                               s.text() + "; raise the limit on open files";
-      log_warn(runtime_.log, text);
-    }
-    Executor& executor = *runtime_.executor;
-    executor.at(executor.clock().monotonic_ns() + kOpenRetryNs,
-                [weak = weak_from_this(), lane, shared, done = std::move(done)]() mutable {
-                  const auto self = weak.lock();
-                  if (self && !self->closed_)
-                    self->offload_retrying(lane, std::move(*shared), std::move(done));
-                });
-  });
 }
 
 void Writer::answer(AppendDone done, Status status) {
@@ -309,7 +278,7 @@ void Writer::make_spare() {
   busy_ = true;
   set_waiting_since(now());
   uint64_t number = next_spare_++;
-  offload_retrying(
+  jobs_.run_retrying(
       Lane::kWal,
       [d = directory_, number, n = options_.segment_bytes] {
         if (buggify("wal: no space for a moment")) return Status(Code::kNoSpace, "no space for a moment");
@@ -344,7 +313,7 @@ void Writer::rotate(uint64_t batch_bytes) {
   header->state = state_;
   auto file = std::make_shared<Ref<File>>();
   set_waiting_since(now());
-  offload_retrying(
+  jobs_.run_retrying(
       Lane::kWal,
       [d = directory_, spare, header, file, renamed = false]() mutable {
         return d.install(spare.number, header.get(), &renamed, file.get());
@@ -575,7 +544,7 @@ void Writer::recycle_front() {
               !buggify("wal: a segment is removed instead of recycled");
   uint64_t number = next_spare_++;
   auto retained = std::make_shared<bool>(false);
-  offload_retrying(
+  jobs_.run_retrying(
       Lane::kBulk,
       [d = directory_, front, keep, number, retained, space = space_to_retain(front),
        gone = false]() mutable {
@@ -616,7 +585,7 @@ void Writer::zero_ahead() {
   uint64_t sequence = segments_.back().sequence;
   auto begun = std::make_shared<std::atomic<bool>>(false);
   zeroing_begun_ = begun;
-  offload(
+  jobs_.run(
       Lane::kBulk,
       [d = directory_, sequence, from, to, begun] {
         return begun->exchange(true) ? Status() : d.fill(sequence, from, to);
@@ -638,7 +607,7 @@ void Writer::claim_ahead() {
     return;
   claiming_ = true;
   uint64_t number = next_spare_++;
-  offload(
+  jobs_.run(
       Lane::kBulk, [d = directory_, number, n = options_.segment_bytes] { return d.make_spare(number, n); },
       [this, number](const Status& s) {
         claiming_ = false;

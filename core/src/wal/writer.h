@@ -13,6 +13,7 @@
 #include <deque>
 
 #include "base/recent_max.h"
+#include "wal/disk_jobs.h"
 #include "wal/inline_gate.h"
 #include "wal/recovery.h"
 
@@ -75,7 +76,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
     uint64_t number = 0;
     bool written = false;  // a former segment: its blocks need no zero-filling
   };
-  using Work = UniqueFunction<Status()>;
 
   // What the front of the queue needs before it can be written.
   void pump();
@@ -101,10 +101,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void refuse_unwritten(AppendDone done);
   void fail(const Status& why);
   void answer(AppendDone done, Status status);
-  // Runs `work` on the lane, then `done` with its answer on the loop unless closed meanwhile.
-  void offload(Lane lane, Work work, UniqueFunction<void(const Status&)> done);
-  // The same, but `work` is repeated after a pause for as long as it finds no free file descriptor.
-  void offload_retrying(Lane lane, Work work, UniqueFunction<void(const Status&)> done);
 
   // Beside the log's end.
   void maintain();
@@ -126,6 +122,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   const SegmentDirectory directory_;
   Clock* const clock_;
   plugin::Ref<File> lock_;
+  DiskJobs jobs_{runtime_, *clock_, [this] { return shared_from_this(); }};
 
   plugin::Ref<File> file_;
   std::deque<SegmentInfo> segments_;
@@ -164,8 +161,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
   uint64_t refusals_unanswered_ = 0;
   std::string full_text_;
   uint64_t waiting_since_ = 0;
-
-  uint64_t next_warning_ns_ = 0;
 
   bool start_queued_ = false;
   bool recycling_ = false;

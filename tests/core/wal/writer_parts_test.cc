@@ -1,0 +1,55 @@
+// The parts of wal::Writer, each without a writer.
+#include "base/durations.h"
+#include "support/wal/machine.h"
+#include "wal/disk_jobs.h"
+#include "wal/segments.h"
+
+namespace quorate::wal {
+namespace {
+
+// A log's directory with its first segment and spares, but without a writer.
+class WriterParts : public testing::Test {
+ protected:
+  WriterParts() {
+    EXPECT_TRUE(m.create().ok());
+    m.kill();
+  }
+
+  Machine m;
+  const SegmentDirectory directory{m.files.get(), &m.random, m.options};
+  std::shared_ptr<int> owner = std::make_shared<int>();
+  DiskJobs jobs{m.runtime, m.executor.clock(), [this] { return owner; }};
+};
+
+TEST_F(WriterParts, AJobIsRepeatedUntilItFindsADescriptor) {
+  int attempts = 0;
+  std::optional<Code> result;
+  jobs.run_retrying(
+      Lane::kBulk, [&] { return Status(++attempts < 3 ? Code::kBusy : Code::kIo); },
+      [&](const Status& status) { result = status.code(); });
+  m.executor.run_until_idle();
+  EXPECT_FALSE(result);
+  m.executor.advance(kSecond);
+  EXPECT_EQ(attempts, 3);
+  EXPECT_EQ(result, Code::kIo);
+}
+
+TEST_F(WriterParts, AJobKeepsItsOwnerAliveButIsSilentAfterClose) {
+  const std::weak_ptr<int> weak = owner;
+  bool had_owner = false;
+  jobs.run(
+      Lane::kBulk,
+      [&] {
+        had_owner = !weak.expired();
+        return Status();
+      },
+      [](const Status&) { ADD_FAILURE(); });
+  jobs.close();
+  owner.reset();
+  m.executor.run_until_idle();
+  EXPECT_TRUE(had_owner);
+  EXPECT_TRUE(weak.expired());
+}
+
+}  // namespace
+}  // namespace quorate::wal
