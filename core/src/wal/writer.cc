@@ -7,6 +7,7 @@
 #include "base/buggify.h"
 #include "telemetry/log.h"
 #include "telemetry/node_metrics.h"
+#include "wal/range_reader.h"
 
 namespace quorate::wal {
 
@@ -76,8 +77,8 @@ Stats Writer::stats() const {
   s.spares = spares_.size();
   for (auto& segment : segments_) s.bytes_on_disk += segment.bytes;
   s.full_segment_bytes = s.bytes_on_disk - segments_.back().bytes;
-  s.retained_bytes = retained_bytes_;
-  s.bytes_on_disk += spares_.size() * options_.segment_bytes + retained_bytes_;
+  s.retained_bytes = retained_.bytes();
+  s.bytes_on_disk += spares_.size() * options_.segment_bytes + retained_.bytes();
   return s;
 }
 
@@ -509,6 +510,24 @@ void Writer::maintain() {
   claim_ahead();
 }
 
+void Writer::read(const EntryRange& range, const ReadCursor& cursor, uint64_t bytes, ReadDone done) {
+  const auto reaches = [&](const SegmentInfo& segment) { return segment.highest_entry >= range.first; };
+  ReadCursor from{.sequence = segments_.back().sequence};
+  if (const std::optional<uint64_t> retained = retained_.find(range.first)) {
+    from.sequence = *retained;
+  } else if (auto live = std::ranges::find_if(segments_, reaches); live != segments_.end()) {
+    from.sequence = live->sequence;
+  }
+  if (cursor.next == range.first && cursor.sequence >= from.sequence) from = cursor;
+  auto result = std::make_shared<ReadResult>();
+  jobs_.run_retrying(
+      Lane::kRead,
+      [d = directory_, range, from, last = segments_.back().sequence, bytes, result] {
+        return read_range(d, range, from, last, bytes, result.get());
+      },
+      [result, done = std::move(done)](const Status& s) mutable { done(s, std::move(*result)); });
+}
+
 void Writer::release(Index index) {
   if (index <= released_) return;
   QUORATE_ASSERT(index <= std::max(durable_.index, durable_start_),
@@ -546,7 +565,7 @@ void Writer::recycle_front() {
   auto retained = std::make_shared<bool>(false);
   jobs_.run_retrying(
       Lane::kBulk,
-      [d = directory_, front, keep, number, retained, space = space_to_retain(front),
+      [d = directory_, front, keep, number, retained, space = retained_.space_to_keep(front),
        gone = false]() mutable {
         if (!gone) {
           *retained = space != 0 && d.has_free_space(space) && d.retain(front.sequence).ok();
@@ -568,7 +587,7 @@ void Writer::recycle_front() {
         }
         segments_.pop_front();
         if (keep && !*retained) spares_.push_front({number, true});
-        on_retired(front, *retained);
+        retained_.on_released(front, *retained);
         drop_released();
         pump();
       });
@@ -601,7 +620,7 @@ void Writer::zero_ahead() {
 
 void Writer::claim_ahead() {
   // An older segment will be released and recycled, which beats a new file: its blocks are written already.
-  if (segments_.size() > 1 && !spares_.empty() && !retain_after_) return;
+  if (segments_.size() > 1 && !spares_.empty() && !retained_.is_enabled()) return;
   if (claiming_ || failed() || spares_.size() >= kSparesAhead || offset_ < segment_bytes_ / 2 ||
       now() < claim_again_ns_ || buggify("wal: no spare is claimed ahead", 300'000))
     return;

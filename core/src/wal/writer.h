@@ -16,6 +16,7 @@
 #include "wal/disk_jobs.h"
 #include "wal/inline_gate.h"
 #include "wal/recovery.h"
+#include "wal/retained_segments.h"
 
 namespace quorate::wal {
 
@@ -27,8 +28,8 @@ class Writer : public std::enable_shared_from_this<Writer> {
 
   void append(Batch batch, AppendDone done);
   void release(Index index);
-  void retain(std::optional<Index> after, uint64_t max_bytes);
-  Index discarded() const { return discarded_; }
+  void retain(std::optional<Index> after, uint64_t max_bytes) { retained_.retain(after, max_bytes); }
+  Index discarded() const { return retained_.discarded(); }
   void read(const EntryRange& range, const ReadCursor& cursor, uint64_t bytes, ReadDone done);
   void idle_mark();
   void require_version(uint32_t version);
@@ -109,12 +110,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void zero_ahead();
   void claim_ahead();
 
-  // retention.cc
-  uint64_t space_to_retain(const SegmentInfo& segment) const;
-  void on_retired(const SegmentInfo& segment, bool retained);
-  void check_reserve();
-  void prune_retained(bool all);
-
   uint64_t now() const { return clock_->monotonic_ns(); }
 
   const Runtime runtime_;
@@ -143,12 +138,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   Index durable_start_;
   Index released_;
 
-  std::deque<SegmentInfo> retained_;  // consecutive, and followed by segments_
-  uint64_t retained_bytes_ = 0;
-  std::optional<Index> retain_after_;
-  uint64_t max_retained_bytes_ = 0;
-  uint64_t next_reserve_check_ns_ = 0;
-  Index discarded_;
+  RetainedSegments retained_{runtime_, directory_, jobs_, options_.segment_bytes};
 
   std::deque<Request> queue_;
   bool busy_ = false;

@@ -2,6 +2,7 @@
 #include "base/durations.h"
 #include "support/wal/machine.h"
 #include "wal/disk_jobs.h"
+#include "wal/retained_segments.h"
 #include "wal/segments.h"
 
 namespace quorate::wal {
@@ -49,6 +50,23 @@ TEST_F(WriterParts, AJobKeepsItsOwnerAliveButIsSilentAfterClose) {
   m.executor.run_until_idle();
   EXPECT_TRUE(had_owner);
   EXPECT_TRUE(weak.expired());
+}
+
+TEST_F(WriterParts, RetainedSegmentsGoOldestFirstAndAllAtAGap) {
+  RetainedSegments retained(m.runtime, directory, jobs, 100);
+  EXPECT_EQ(retained.space_to_keep({1, 100, Index(10)}), 0u);
+  retained.retain(Index(10), 250);
+  EXPECT_EQ(retained.space_to_keep({1, 100, Index(10)}), 0u);
+  EXPECT_GT(retained.space_to_keep({2, 100, Index(20)}), 100u);
+  for (uint64_t sequence = 2; sequence <= 4; ++sequence)
+    retained.on_released({sequence, 100, Index(10 * sequence)}, true);
+  EXPECT_EQ(retained.bytes(), 200u);
+  EXPECT_EQ(retained.discarded(), Index(20));
+  EXPECT_EQ(retained.find(Index(31)), 4u);
+
+  retained.on_released({5, 100, Index(50)}, false);
+  EXPECT_EQ(retained.find(Index(31)), std::nullopt);
+  EXPECT_EQ(retained.discarded(), Index(50));
 }
 
 }  // namespace
