@@ -144,7 +144,7 @@ Status Wal::inspect(const Runtime& runtime, const Options& options, Recovered* r
     uint64_t next_spare = spares.empty() ? 1 : spares.back() + 1;
     spares = usable_spares(directory, spares, options.segment_bytes);
     wal->reset(new Wal(std::make_shared<Writer>(runtime, options, std::move(lock), std::move(file),
-                                                std::move(tail), std::move(spares), next_spare)));
+                                                std::move(tail), spares, next_spare)));
     return Status();
   };
   return {};

@@ -17,8 +17,6 @@ using plugin::Ref;
 namespace {
 
 constexpr uint64_t kEntryFixed = kRecordFixed + 16;
-constexpr size_t kSparesAhead = 2;
-constexpr uint64_t kClaimRetryNs = 1'000'000'000;
 constexpr uint64_t kBytesKept = 1 << 20;  // of a batch's memory, for the next one
 constexpr uint64_t kBytesKeptWhileBusy = 4 << 20;
 // Zero-filling saves a fixed time per sync and doubles the bytes written: it pays for small batches only.
@@ -36,7 +34,7 @@ uint64_t blob_bytes(const Batch& b) {
 }  // namespace
 
 Writer::Writer(const Runtime& runtime, const Options& options, Ref<File> lock, Ref<File> file, Tail tail,
-               std::vector<uint64_t> spares, uint64_t next_spare)
+               const std::vector<uint64_t>& spares, uint64_t next_spare)
     : runtime_(runtime),
       options_(options),
       directory_(runtime.files, runtime.random, options_),
@@ -52,15 +50,13 @@ Writer::Writer(const Runtime& runtime, const Options& options, Ref<File> lock, R
       offset_(tail.offset),
       next_batch_(tail.next_batch),
       sealed_(tail.sealed),
-      next_spare_(next_spare),
+      spares_(directory_, jobs_, *clock_, options_.segment_bytes, spares, next_spare),
       state_(std::move(tail.state)),
       durable_(state_.terms.last()),
       durable_start_(state_.terms.start().index),
       released_(durable_start_),
       inline_gate_(options_.inline_sync_limit_ns),
-      zeroed_to_(offset_) {
-  for (uint64_t number : spares) spares_.push_back({number, false});
-}
+      zeroed_to_(offset_) {}
 
 Position Writer::last() const { return state_.terms.last(); }
 
@@ -278,7 +274,7 @@ bool Writer::prepare(const Request& front) {
 void Writer::make_spare() {
   busy_ = true;
   set_waiting_since(now());
-  uint64_t number = next_spare_++;
+  uint64_t number = spares_.new_number();
   jobs_.run_retrying(
       Lane::kWal,
       [d = directory_, number, n = options_.segment_bytes] {
@@ -291,7 +287,7 @@ void Writer::make_spare() {
         // Whatever the reason (no space or no inodes left): nothing was written, and later it may
         // succeed.
         if (s.ok())
-          spares_.push_back({number, false});
+          spares_.add_created(number);
         else
           refuse_all(std::string("cannot create another segment: ") + s.text());
         pump();
@@ -301,8 +297,7 @@ void Writer::make_spare() {
 // Begins a segment that can take a batch of `batch_bytes`.
 void Writer::rotate(uint64_t batch_bytes) {
   busy_ = true;
-  Spare spare = spares_.front();
-  spares_.pop_front();
+  const SparePool::Spare spare = spares_.take();
   auto header = std::make_shared<SegmentHeader>();
   header->sequence = segments_.back().sequence + 1;
   header->segment_bytes = options_.segment_bytes;
@@ -323,7 +318,7 @@ void Writer::rotate(uint64_t batch_bytes) {
         busy_ = false;
         set_waiting_since(0);
         if (s.code() == Code::kNoSpace) {  // before anything was renamed: the spare is still one
-          spares_.push_front(spare);
+          spares_.put_back(spare);
           refuse_all(s.text());
           return pump();
         }
@@ -338,7 +333,7 @@ void Writer::rotate(uint64_t batch_bytes) {
         salt_ = header->salt;
         offset_ = header->data_start();
         sealed_ = true;
-        zeroed_to_ = spare.written ? options_.segment_bytes : offset_;
+        zeroed_to_ = spare.is_written ? options_.segment_bytes : offset_;
         zeroing_ = false;
         maintain();
         pump();
@@ -559,9 +554,9 @@ void Writer::drop_released() {
 void Writer::recycle_front() {
   recycling_ = true;
   SegmentInfo front = segments_.front();
-  bool keep = spares_.size() < kSparesAhead && front.bytes == options_.segment_bytes &&
+  bool keep = spares_.wants_more() && front.bytes == options_.segment_bytes &&
               !buggify("wal: a segment is removed instead of recycled");
-  uint64_t number = next_spare_++;
+  uint64_t number = spares_.new_number();
   auto retained = std::make_shared<bool>(false);
   jobs_.run_retrying(
       Lane::kBulk,
@@ -586,7 +581,7 @@ void Writer::recycle_front() {
           return;
         }
         segments_.pop_front();
-        if (keep && !*retained) spares_.push_front({number, true});
+        if (keep && !*retained) spares_.add_recycled(number);
         retained_.on_released(front, *retained);
         drop_released();
         pump();
@@ -621,20 +616,7 @@ void Writer::zero_ahead() {
 void Writer::claim_ahead() {
   // An older segment will be released and recycled, which beats a new file: its blocks are written already.
   if (segments_.size() > 1 && !spares_.empty() && !retained_.is_enabled()) return;
-  if (claiming_ || failed() || spares_.size() >= kSparesAhead || offset_ < segment_bytes_ / 2 ||
-      now() < claim_again_ns_ || buggify("wal: no spare is claimed ahead", 300'000))
-    return;
-  claiming_ = true;
-  uint64_t number = next_spare_++;
-  jobs_.run(
-      Lane::kBulk, [d = directory_, number, n = options_.segment_bytes] { return d.make_spare(number, n); },
-      [this, number](const Status& s) {
-        claiming_ = false;
-        if (s.ok())
-          spares_.push_back({number, false});
-        else
-          claim_again_ns_ = now() + kClaimRetryNs;
-      });
+  if (!failed() && offset_ >= segment_bytes_ / 2) spares_.create_ahead();
 }
 
 }  // namespace quorate::wal

@@ -17,6 +17,7 @@
 #include "wal/inline_gate.h"
 #include "wal/recovery.h"
 #include "wal/retained_segments.h"
+#include "wal/spare_pool.h"
 
 namespace quorate::wal {
 
@@ -24,7 +25,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
  public:
   // `tail` and `spares` (of segment_bytes each) are what is on the disk; `file` is the last segment.
   Writer(const Runtime& runtime, const Options& options, plugin::Ref<File> lock, plugin::Ref<File> file,
-         Tail tail, std::vector<uint64_t> spares, uint64_t next_spare);
+         Tail tail, const std::vector<uint64_t>& spares, uint64_t next_spare);
 
   void append(Batch batch, AppendDone done);
   void release(Index index);
@@ -72,10 +73,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
     bool was_sealed = false;  // the log before this batch
     uint64_t sync_ns = 0;
     uint64_t write_ns = 0;
-  };
-  struct Spare {
-    uint64_t number = 0;
-    bool written = false;  // a former segment: its blocks need no zero-filling
   };
 
   // What the front of the queue needs before it can be written.
@@ -129,8 +126,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   uint64_t offset_;
   uint64_t next_batch_;
   bool sealed_;
-  std::deque<Spare> spares_;
-  uint64_t next_spare_;
+  SparePool spares_;
 
   LogState state_;               // accepted
   LogState state_before_batch_;  // for undo_write()
@@ -158,8 +154,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
   uint64_t zeroing_from_ = 0;                         // of the segment in use, while zeroing_
   std::shared_ptr<std::atomic<bool>> zeroing_begun_;  // whoever sets it: the zero-filler, or who calls it off
   uint64_t zeroed_to_ = 0;                            // of the segment in use
-  bool claiming_ = false;
-  uint64_t claim_again_ns_ = 0;
 
   Stats stats_;
   mutable RecentMax recent_max_;

@@ -4,6 +4,7 @@
 #include "wal/disk_jobs.h"
 #include "wal/retained_segments.h"
 #include "wal/segments.h"
+#include "wal/spare_pool.h"
 
 namespace quorate::wal {
 namespace {
@@ -67,6 +68,23 @@ TEST_F(WriterParts, RetainedSegmentsGoOldestFirstAndAllAtAGap) {
   retained.on_released({5, 100, Index(50)}, false);
   EXPECT_EQ(retained.find(Index(31)), std::nullopt);
   EXPECT_EQ(retained.discarded(), Index(50));
+}
+
+TEST_F(WriterParts, SparesAreCreatedOneAtATimeAndRecycledOnesAreUsedFirst) {
+  SparePool pool(directory, jobs, m.executor.clock(), m.options.segment_bytes, {}, 100);
+  for (size_t expected : {1, 2, 2}) {
+    pool.create_ahead();
+    pool.create_ahead();
+    m.executor.run_until_idle();
+    EXPECT_EQ(pool.size(), expected);
+  }
+  const std::vector<std::string> names = m.files->names(m.options.directory);
+  EXPECT_EQ(std::ranges::count(names, spare_name(101)), 1);
+  pool.add_recycled(pool.new_number());
+  const SparePool::Spare first = pool.take();
+  EXPECT_EQ(first.number, 102u);
+  EXPECT_TRUE(first.is_written);
+  EXPECT_EQ(pool.take().number, 100u);
 }
 
 }  // namespace
