@@ -19,8 +19,6 @@ namespace {
 constexpr uint64_t kEntryFixed = kRecordFixed + 16;
 constexpr uint64_t kBytesKept = 1 << 20;  // of a batch's memory, for the next one
 constexpr uint64_t kBytesKeptWhileBusy = 4 << 20;
-// Zero-filling saves a fixed time per sync and doubles the bytes written: it pays for small batches only.
-constexpr uint64_t kMaxZeroedBatch = 64 << 10;
 
 uint64_t blob_bytes(const Batch& b) {
   uint64_t n = 0;
@@ -55,8 +53,9 @@ Writer::Writer(const Runtime& runtime, const Options& options, Ref<File> lock, R
       durable_(state_.terms.last()),
       durable_start_(state_.terms.start().index),
       released_(durable_start_),
-      inline_gate_(options_.inline_sync_limit_ns),
-      zeroed_to_(offset_) {}
+      inline_gate_(options_.inline_sync_limit_ns) {
+  zero_filler_.begin_segment(segments_.back().sequence, segment_bytes_, offset_);
+}
 
 Position Writer::last() const { return state_.terms.last(); }
 
@@ -262,13 +261,7 @@ bool Writer::prepare(const Request& front) {
     rotate(next_entry_batch);
     return false;
   }
-  if (!zeroing_ || offset_ + front_bytes(front) <= zeroing_from_) return true;
-  // The zero-filler is writing there. Or it has not begun, since others keep its lane busy: then it never
-  // will.
-  if (zeroing_begun_->exchange(true)) return false;
-  zeroing_ = false;
-  zeroing_begun_ = nullptr;
-  return true;
+  return !zero_filler_.is_active() || zero_filler_.make_way(offset_ + front_bytes(front));
 }
 
 void Writer::make_spare() {
@@ -333,8 +326,8 @@ void Writer::rotate(uint64_t batch_bytes) {
         salt_ = header->salt;
         offset_ = header->data_start();
         sealed_ = true;
-        zeroed_to_ = spare.is_written ? options_.segment_bytes : offset_;
-        zeroing_ = false;
+        zero_filler_.begin_segment(header->sequence, segment_bytes_,
+                                   spare.is_written ? options_.segment_bytes : offset_);
         maintain();
         pump();
       });
@@ -364,7 +357,7 @@ void Writer::gather(Write* write) {
   write->bytes = std::move(idle_bytes_);
   begin_batch(&write->bytes);
   uint64_t left = room();
-  if (zeroing_) left = std::min(left, zeroing_from_ - offset_);
+  if (zero_filler_.is_active()) left = std::min(left, zero_filler_.start() - offset_);
   bool first = true;
   while (!queue_.empty()) {
     Request& front = queue_.front();
@@ -469,7 +462,7 @@ void Writer::finish_write(Write* write) {
   ++stats_.batches;
   ++stats_.syncs;
   stats_.bytes_written += write->bytes.size();
-  mean_batch_bytes_ = (7 * mean_batch_bytes_ + write->bytes.size()) / 8;
+  zero_filler_.on_batch(write->bytes.size());
   const uint64_t keep = sealed_ ? kBytesKept : kBytesKeptWhileBusy;  // an empty batch marks an idle log
   if (write->bytes.capacity() <= keep) idle_bytes_ = std::move(write->bytes);
   stats_.last_sync_ns = write->sync_ns;
@@ -501,7 +494,7 @@ void Writer::finish_write(Write* write) {
 
 void Writer::maintain() {
   drop_released();
-  zero_ahead();
+  if (!failed()) zero_filler_.fill_ahead(offset_);
   claim_ahead();
 }
 
@@ -584,31 +577,6 @@ void Writer::recycle_front() {
         if (keep && !*retained) spares_.add_recycled(number);
         retained_.on_released(front, *retained);
         drop_released();
-        pump();
-      });
-}
-
-void Writer::zero_ahead() {
-  uint64_t ahead = options_.zero_ahead_bytes;
-  if (ahead == 0 || zeroing_ || failed() || mean_batch_bytes_ > kMaxZeroedBatch) return;
-  uint64_t from = std::max(zeroed_to_, std::min(segment_bytes_, offset_ + kZeroGap));
-  uint64_t to = std::min(segment_bytes_, offset_ + ahead);
-  if (to < from + std::min(ahead / 2, segment_bytes_ - from) || from >= to) return;
-  zeroing_ = true;
-  zeroing_from_ = from;
-  uint64_t sequence = segments_.back().sequence;
-  auto begun = std::make_shared<std::atomic<bool>>(false);
-  zeroing_begun_ = begun;
-  jobs_.run(
-      Lane::kBulk,
-      [d = directory_, sequence, from, to, begun] {
-        return begun->exchange(true) ? Status() : d.fill(sequence, from, to);
-      },
-      [this, sequence, to, begun](const Status& s) {
-        if (sequence != segments_.back().sequence || begun != zeroing_begun_) return;
-        zeroing_ = false;
-        // Only speed was wanted. A file that fails here fails its own sync, too.
-        zeroed_to_ = s.ok() ? to : segment_bytes_;
         pump();
       });
 }

@@ -2,14 +2,13 @@
 //
 // One piece of disk work for the log's end is in flight at a time (`busy_`), on Lane::kWal: claiming a spare,
 // making it the next segment, or writing one batch. Beside it, on Lane::kBulk and through file handles of
-// their own: zero-filling in front of the writer, recycling what release() freed, claiming the next spare
-// early.
+// their own, the writer recycles what release() has freed, and its parts do their work: ZeroFiller, SparePool
+// and RetainedSegments. All of them use DiskJobs.
 //
 // Spares: an append of Raft's own may use the last one; any other leaves one behind, and is refused
 // (no_space) while there is none. So a full disk is noticed before it can stop an election.
 #pragma once
 
-#include <atomic>
 #include <deque>
 
 #include "base/recent_max.h"
@@ -18,6 +17,7 @@
 #include "wal/recovery.h"
 #include "wal/retained_segments.h"
 #include "wal/spare_pool.h"
+#include "wal/zero_filler.h"
 
 namespace quorate::wal {
 
@@ -104,7 +104,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void maintain();
   void drop_released();
   void recycle_front();
-  void zero_ahead();
   void claim_ahead();
 
   uint64_t now() const { return clock_->monotonic_ns(); }
@@ -142,7 +141,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
   bool inline_allowed_ = false;
   InlineGate inline_gate_;
   std::vector<uint8_t> idle_bytes_;  // memory of the batch before, for the next one
-  uint64_t mean_batch_bytes_ = 0;    // a moving average
   Status failure_;
   uint64_t refusals_unanswered_ = 0;
   std::string full_text_;
@@ -150,10 +148,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
 
   bool start_queued_ = false;
   bool recycling_ = false;
-  bool zeroing_ = false;
-  uint64_t zeroing_from_ = 0;                         // of the segment in use, while zeroing_
-  std::shared_ptr<std::atomic<bool>> zeroing_begun_;  // whoever sets it: the zero-filler, or who calls it off
-  uint64_t zeroed_to_ = 0;                            // of the segment in use
+  ZeroFiller zero_filler_{directory_, jobs_, options_.zero_ahead_bytes, [this] { pump(); }};
 
   Stats stats_;
   mutable RecentMax recent_max_;

@@ -5,6 +5,7 @@
 #include "wal/retained_segments.h"
 #include "wal/segments.h"
 #include "wal/spare_pool.h"
+#include "wal/zero_filler.h"
 
 namespace quorate::wal {
 namespace {
@@ -85,6 +86,35 @@ TEST_F(WriterParts, SparesAreCreatedOneAtATimeAndRecycledOnesAreUsedFirst) {
   EXPECT_EQ(first.number, 102u);
   EXPECT_TRUE(first.is_written);
   EXPECT_EQ(pool.take().number, 100u);
+}
+
+TEST_F(WriterParts, AFillThatHasNotBegunIsCalledOffWhenTheWriterReachesIt) {
+  int done = 0;
+  ZeroFiller filler(directory, jobs, 4 * kZeroGap, [&] { ++done; });
+  filler.begin_segment(1, 16 * kZeroGap, 1000);
+  filler.fill_ahead(1000);
+  ASSERT_TRUE(filler.is_active());
+  EXPECT_EQ(filler.start(), 1000 + kZeroGap);
+  EXPECT_TRUE(filler.make_way(filler.start()));
+  EXPECT_TRUE(filler.is_active());
+  EXPECT_TRUE(filler.make_way(filler.start() + 1));
+  EXPECT_FALSE(filler.is_active());
+  m.executor.run_until_idle();
+  EXPECT_EQ(done, 0);
+
+  filler.fill_ahead(2000);
+  m.executor.run_until_idle();
+  EXPECT_EQ(done, 1);
+  filler.fill_ahead(3000);
+  EXPECT_FALSE(filler.is_active()) << "too little is left to fill";
+}
+
+TEST_F(WriterParts, NothingIsZeroedAheadOfLargeBatches) {
+  ZeroFiller filler(directory, jobs, 4 * kZeroGap, [] {});
+  filler.begin_segment(1, 16 * kZeroGap, 0);
+  filler.on_batch(1 << 20);
+  filler.fill_ahead(0);
+  EXPECT_FALSE(filler.is_active());
 }
 
 }  // namespace
