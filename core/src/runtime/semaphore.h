@@ -65,7 +65,7 @@ class Semaphore : public std::enable_shared_from_this<Semaphore> {
   // Returns the permits if they are free and nobody is waiting. REQUIRES: 0 < count <= capacity().
   std::optional<Permit> try_acquire(uint32_t count);
   // Destroys the waiting callbacks without running them. The owner calls this before it destroys anything
-  // that they refer to.
+  // that they refer to. Callbacks that have been granted their permits still run.
   void drop_waiters() { waiters_.clear(); }
 
   uint32_t capacity() const { return capacity_; }

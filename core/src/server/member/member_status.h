@@ -1,7 +1,7 @@
 // The conditions that decide whether a member serves: where it is in its life, whether its state can be
 // trusted, and what must happen before clients are admitted.
 //
-// They change only through the named transitions below, which assert that they are allowed. A
+// They change only through the named transitions below, and those that have a precondition assert it. A
 // transition has no other effect: its caller logs it, and ends the calls that it concerns. For the health of
 // disks and of the connection to the leader, see MemberHealth.
 //

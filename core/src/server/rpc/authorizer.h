@@ -8,8 +8,7 @@
 //   - A write is checked by the leader that appends its entry, and again when that is applied.
 //   - A request to the leader carries its caller, whom the leader checks (relay.h).
 //   - The leader decides for a member that cannot follow the log, and on administration that a follower
-//   serves
-//     itself. Only if it does not respond does the member go by what it knows.
+//     serves itself. Only if it does not respond does the member go by what it knows.
 //
 // [loop]
 #pragma once

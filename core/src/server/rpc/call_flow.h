@@ -1,9 +1,10 @@
 // Flow control for one call: it asks for memory, and makes the call wait for memory, the engine or a quota.
 // ADR 37 has the rules; flow::Account applies them for the call's connection.
 //
-// A call has one wait at a time, and a new wait replaces the earlier one. While it waits, the wait keeps the
-// call alive. A wait's callback runs in a later task, and never after the call has ended, since the end
-// cancels the wait and releases the memory. A call without a connection is an internal one, and is granted
+// A call has one main wait at a time, and a new one replaces it. Beside that, a large request may wait for
+// Limits::kept_requests; see keep_request(). A wait keeps the call alive. Its callback runs in a later task,
+// and never after the call has ended. The end cancels the waits, and releases all memory but the request's,
+// which lasts until the call is destroyed. A call without a connection is an internal one, and is granted
 // everything.
 //
 // [loop] A CallFlow is a temporary view, which Call::flow() returns. Its state is in the call's CallExtras.
@@ -30,8 +31,9 @@ namespace quorate::server {
 class Call;
 struct CallExtras;
 
-// With an error, a call that has waited for 6 s since it could last send ends with that error. Without one,
-// only the client's deadline ends the wait.
+// A call's waits that have an error share one deadline of 6 s, after which the call ends with that error. The
+// deadline is reset when may_send() succeeds. A wait without an error cancels the server's own time limit,
+// so that only the client's deadline ends it.
 struct WaitLimit {
   std::optional<api::RpcError> error;
 };

@@ -38,8 +38,8 @@ class LargeTxnGate {
 
   // A read waits for memory as long as its client does, until there is enough for its first records.
   static LargeTxnGate for_reads(const Limits& limits);
-  // A write waits for memory for at most 6 s. It asks for no bytes, and keeps no grant while it is in the
-  // log.
+  // A write waits for memory for at most 6 s. It reserves plan memory, but no memory to send, and so keeps no
+  // grant while it is in the log.
   static LargeTxnGate for_writes(const Limits& limits);
 
   // Returns true if the call has all three now. Otherwise it waits for the first one that it lacks, and

@@ -4,7 +4,7 @@
 // It is built before the member has opened its data, so that it can refuse calls and count them during a
 // join. The Dispatcher admits no call until the state, Raft and replication exist.
 //
-// [loop] The parts of the member outlive it. Server destroys whatever may hold a call first.
+// [loop] The parts of the member outlive it. Server destroys all holders of calls before this object.
 #pragma once
 
 #include "server/member/replication.h"

@@ -10,7 +10,7 @@
 namespace quorate::server {
 namespace {
 
-// A write that stores more bytes again is a rewrite.
+// A write that copies more than this through ignore_value is a rewrite.
 constexpr uint64_t kMaxUnthrottledBytes = 64u << 10;
 
 uint64_t rewritten_bytes(const mvcc::Store& store, const api::PutRequest& put) {
@@ -26,7 +26,7 @@ uint64_t rewritten_bytes(const mvcc::Store& store, const api::TxnRequest& txn) {
 
 void WriteAdmission::submit(plugin::Ref<UnaryCall> call, const api::PutRequest& request, Handler restart,
                             Respond respond) {
-  if (!fits_quotas(*call, request, restart)) return;
+  if (!pass_quotas(*call, request, restart)) return;
   Write write{std::move(call), EntryKind::kPut, respond};
   const uint64_t rewritten = rewritten_bytes(context_.store(), request);
   if (rewritten > kMaxUnthrottledBytes) return throttle_rewrite(std::move(write), rewritten);
@@ -35,7 +35,7 @@ void WriteAdmission::submit(plugin::Ref<UnaryCall> call, const api::PutRequest& 
 
 void WriteAdmission::submit(plugin::Ref<UnaryCall> call, const api::TxnRequest& request, Handler restart,
                             Respond respond) {
-  if (!fits_quotas(*call, request, restart)) return;
+  if (!pass_quotas(*call, request, restart)) return;
   Write write{std::move(call), EntryKind::kTxn, respond};
   const uint64_t rewritten = rewritten_bytes(context_.store(), request);
   if (rewritten > kMaxUnthrottledBytes) return throttle_rewrite(std::move(write), rewritten);
@@ -44,7 +44,7 @@ void WriteAdmission::submit(plugin::Ref<UnaryCall> call, const api::TxnRequest& 
 }
 
 template <typename Request>
-bool WriteAdmission::fits_quotas(UnaryCall& call, const Request& request, Handler restart) {
+bool WriteAdmission::pass_quotas(UnaryCall& call, const Request& request, Handler restart) {
   if (!context_.quotas().admit(call, request, restart)) return false;
   const uint64_t added_bytes = cost(request);
   if (added_bytes == 0 || context_.storage_quota().admit(added_bytes)) return true;

@@ -4,16 +4,17 @@
 // A write passes these checks in order. Most writes pass all of them at once, without an allocation.
 //
 //   1. PrefixQuotas refuses it, or makes it wait for the writes in flight to its prefix. After that wait the
-//      handler starts again, because the quotas and the data may have changed.
+//      handler starts again, because the quotas and the data may have changed. An admitted write holds its
+//      share of the quota until its outcome.
 //   2. StorageQuota refuses it, unless it adds no data. No later wait repeats this check.
-//   3. A rewrite waits for the one permit for rewrites, and then for an engine that is far behind. A rewrite
-//   is
-//      a write that stores large values again through ignore_value, so that a packet of tiny requests could
-//      produce gigabytes.
+//   3. A rewrite is a write that stores large values again through ignore_value, so that a packet of tiny
+//      requests could produce gigabytes. One that is too large is refused. Others wait for the one permit
+//      for rewrites, and then for an engine that is far behind.
 //   4. A large transaction that is no rewrite passes the LargeTxnGate.
 //
-// Requests::propose() then checks its size and routes it. A permit from step 3 or 4 is held until the write's
-// outcome, even if the call has ended, since the entry takes its memory either way.
+// Requests::propose() then checks its size and routes it. There it may wait again, while Proposals is busy.
+// A permit from step 3 or 4 is held until the write's outcome, even if the call has ended, since the entry
+// takes its memory either way. "The path of a put" in docs/architecture.md shows the whole path.
 //
 // [loop] Has no state, and borrows the context.
 #pragma once
@@ -46,8 +47,9 @@ class WriteAdmission {
     Respond respond;
   };
 
+  // Returns false if the call has ended or is waiting.
   template <typename Request>
-  bool fits_quotas(UnaryCall& call, const Request& request, Handler restart);
+  bool pass_quotas(UnaryCall& call, const Request& request, Handler restart);
   void throttle_rewrite(Write write, uint64_t rewritten_bytes);
   void wait_for_engine(Write write, Permit permit);
   void pass_gate(Write write, LargeTxnGate::Pass pass);

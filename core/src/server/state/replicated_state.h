@@ -1,5 +1,5 @@
 // What the log's entries have built, as far as they are applied: the keys, members, leases, users, alarms, v2
-// keys and the standby's role. At the same applied index it is the same on every member.
+// keys and the standby's role. At the same applied index, that data is the same on every member.
 //
 // Only the applier changes what is replicated. Other classes take it as non-const only for local matters: the
 // deadlines of leases, the use of tokens, watchers of v2 keys, and the store's cache.
@@ -45,7 +45,8 @@ class ReplicatedState {
   // Rises whenever a snapshot replaces the store. Work that spans iterations of the loop compares it.
   uint64_t generation() const { return generation_; }
 
-  // Of the log's Base: the store's directory within the data directory, and the encoded members.
+  // The log's Base is the snapshot from which it starts. These are its store's directory within the data
+  // directory, and its encoded members.
   const std::string& store_directory() const { return store_directory_; }
   const std::string& base_members() const { return base_members_; }
 

@@ -7,8 +7,7 @@
 //   1. ResponseCursors measures each range, and lay_out() makes the layout.
 //   2. The response waits until the caller's limits allow its size.
 //   3. For each section that the LayoutWalker comes to, it waits for memory and then for a permit, and reads
-//   a
-//      part. The ResponseSender passes that on, and says whether to wait for the client or for memory.
+//      a part. The ResponseSender passes that on, and says whether to wait for the client or for memory.
 //
 // No permit and no grant is held while it waits for the client or for memory. Only the client's deadline
 // limits those waits. If a read fails, the message stays incomplete and the call ends with the error.

@@ -2,8 +2,8 @@
 // records have been fetched. One that is large, or for which the connection has no memory now, becomes a
 // LongResponse.
 //
-// The functions for writes share one signature, so that a handler can name them as its continuation. Their
-// permit is the one that the write was admitted with, and is empty for most writes.
+// respond_put and respond_txn are what a handler gives WriteAdmission as its Respond. Their permit is the one
+// that the write was admitted with, and is empty for most writes.
 //
 // [loop]
 #pragma once
