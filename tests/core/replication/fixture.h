@@ -36,7 +36,7 @@ class ComponentTest : public testing::Test {
 
   ~ComponentTest() override {
     executor.kill();
-    mvcc::Store::retire(std::move(data->store))();
+    data->state.retire_store();
     data->storage.wal.reset();
     executor.kill();
   }
