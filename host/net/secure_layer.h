@@ -68,8 +68,8 @@ class SecureLayer final : private plugin::FilterSink {
   // returns an empty function.
   OnSecured end_handshake();
 
-  // After hand_off(), this layer may only be closed. It stays the one that closes the filter, because plugins
-  // are promised that this happens on the main loop.
+  // After hand_off(), this layer must pass no more data through the filter. It stays the one that closes the
+  // filter, because plugins are promised that this happens on the main loop.
   bool can_hand_off() const;
   Handoff hand_off();
 

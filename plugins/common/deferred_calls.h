@@ -5,7 +5,7 @@
 // a call again, which then waits for the next run.
 //
 // [loop] Calls are borrowed until they are removed. `Call` has a bool `in_deferred_list`, which only this
-// changes.
+// changes until then.
 #pragma once
 
 #include <algorithm>

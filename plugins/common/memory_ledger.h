@@ -4,7 +4,8 @@
 // in batches, since each charge is a call into the host. The ledger never drops anything: what happens over
 // the budget is the session's decision.
 //
-// [loop] `Call` has the counters `accounted` and `unasked`, which only this changes.
+// [loop] `Call` has the counters `accounted` and `unasked`, which only this changes while the session has the
+// call.
 #pragma once
 
 #include <cstdint>

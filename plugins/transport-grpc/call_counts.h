@@ -1,11 +1,12 @@
 // Counts a session's calls by their phase. The server's side uses the counts to decide how many more calls of
 // the connection may begin (fair_share.h), and how much of its input to read.
 //
-// A call is silent until its first message or the end of its request. It is asked once its request is there.
-// An asked call is also in work, until its response has left or core has released its slot.
+// A call is silent until its first message or the end of its request. It is asked once its request is there,
+// until core asks for another message. An asked call is also in work, until its response begins, the last
+// piece of a long message is queued, or core releases its slot.
 //
 // [loop] `Call` has the flags `silent`, `asked` and `in_work`, and the counter `request`. Only this changes
-// them.
+// them while the session has the call.
 #pragma once
 
 #include <cstdint>

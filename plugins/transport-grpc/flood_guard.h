@@ -1,8 +1,9 @@
 // Recognizes a peer that makes the session work without getting anything done, as HTTP/2's flood attacks do.
 //
-// It has two token buckets. Noise is any frame that completes no message. A reset counts if it discards a
-// call that has only just begun, which is the "rapid reset" attack. Both buckets refill with time, and useful
-// work earns tokens back, so a busy client that is being served never runs out.
+// It has two token buckets. Noise is a frame that gets no work done; the session decides which those are. A
+// reset counts if it discards a call that has only just begun, which is the "rapid reset" attack. Both
+// buckets refill with time, and useful work earns tokens back, so a busy client that is being served never
+// runs out.
 //
 // [loop] It only decides. The session answers a verdict with GOAWAY.
 #pragma once

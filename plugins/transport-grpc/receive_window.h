@@ -1,12 +1,12 @@
-// Decides how much of its requests a client may send before core asks for them.
+// Decides how much of its messages the peer may send before core asks for them.
 //
 // Each call may send its first window unasked. A message that is larger is admitted only while the admitted
 // ones stay within 8 MiB, or if it is alone. The others wait in the order of their arrival, and so their
-// bytes stay at the client, however many calls it makes. When many first windows have piled up, new calls get
-// a smaller one.
+// bytes stay at the client, however many calls it makes. A new message that fits does not wait behind them.
+// When many first windows have piled up, new calls get a smaller one.
 //
 // [loop] It only decides, and the session opens the windows. Calls are borrowed until leave(). `Call` has the
-// fields `admitted` and `waits_for_room`, which only this changes, and a MessageReader `in`.
+// fields `admitted` and `waits_for_room`, which only this changes until then, and a MessageReader `in`.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +18,8 @@
 
 namespace quorate::grpc {
 
-// The most bytes of large messages that one connection has on their way at a time.
+// The most bytes of large messages that one connection has on their way at a time, unless there is only one.
+// It also limits decompression.
 inline constexpr uint64_t kMaxLargeMessageBytes = 8u << 20;
 
 template <typename Call>

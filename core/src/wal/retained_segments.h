@@ -23,7 +23,8 @@ class RetainedSegments {
   RetainedSegments(const Runtime& runtime, const SegmentDirectory& directory, DiskJobs& jobs,
                    uint64_t segment_bytes);
 
-  // From now on the entries after that index are wanted, or none, in segments of at most `max_bytes`.
+  // From now on the entries after that index are wanted, or none, as far as their segments fit into
+  // `max_bytes` together.
   void retain(std::optional<Index> after, uint64_t max_bytes);
   bool is_enabled() const { return after_.has_value(); }
 

@@ -22,8 +22,8 @@ namespace quorate::wal {
 
 class ZeroFiller {
  public:
-  // Fills up to `ahead_bytes` beyond the log's end; 0 turns it off. `on_done` runs when an active fill has
-  // ended.
+  // Fills up to `ahead_bytes` beyond the log's end; 0 turns it off. `on_done` runs when a fill has ended,
+  // unless it was called off or is of an earlier segment.
   ZeroFiller(const SegmentDirectory& directory, DiskJobs& jobs, uint64_t ahead_bytes,
              std::function<void()> on_done)
       : directory_(directory), jobs_(jobs), ahead_bytes_(ahead_bytes), on_done_(std::move(on_done)) {}

@@ -1,6 +1,5 @@
 // What a member is given: the host's services, its options and its directory, with what follows from those.
-// Nothing here depends on the log or on other members, so a class that holds a `const MemberEnv&` cannot
-// change the database.
+// Nothing here depends on the log or on other members.
 //
 // [loop] Server owns it, and it outlives all other parts. Bootstrap opens the directory.
 #pragma once

@@ -25,7 +25,8 @@ enum class StateHealth : uint32_t {
 class MemberStatus {
  public:
   // ---- The member's life. Bootstrap and Server make these transitions.
-  // While it is joining, the member has no log, no store and no replication.
+  // While it is joining, the member has no replication, and may have no log and no store. It also counts as
+  // joining while --force-new-cluster checks that the other members are silent.
   bool is_joining() const { return is_joining_; }
   bool is_stopping() const { return is_stopping_; }
   bool has_failed() const { return has_failed_; }

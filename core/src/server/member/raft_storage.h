@@ -1,5 +1,5 @@
 // Raft's state machine, and the write-ahead log from which it was restored. Bootstrap fills all of it before
-// any component of Replication is built. It stays empty while the member is joining its cluster.
+// any component of Replication is built. It may be empty while the member is joining its cluster.
 //
 // Most classes only read `raft`, and name just that. A class that feeds Raft must then call
 // Scheduler::schedule(), so that Raft's output is taken.

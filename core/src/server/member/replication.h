@@ -2,7 +2,8 @@
 // it uses, once the member has its log and its state.
 //
 // The RPC layer exists before that, to refuse calls and to serve metrics during a join. So its classes keep a
-// reference to the Late that they need, and use it only for calls that the Dispatcher has admitted.
+// reference to the Late that they need, and use it only after Server::assemble(). The Dispatcher admits no
+// call before that.
 //
 // [loop]
 #pragma once

@@ -4,8 +4,8 @@
 // A call has one main wait at a time, and a new one replaces it. Beside that, a large request may wait for
 // Limits::kept_requests; see keep_request(). A wait keeps the call alive. Its callback runs in a later task,
 // and never after the call has ended. The end cancels the waits, and releases all memory but the request's,
-// which lasts until the call is destroyed. A call without a connection is an internal one, and is granted
-// everything.
+// which lasts until the call is destroyed. A call without a connection is an internal one, and never waits
+// for memory to send or to plan.
 //
 // [loop] A CallFlow is a temporary view, which Call::flow() returns. Its state is in the call's CallExtras.
 #pragma once

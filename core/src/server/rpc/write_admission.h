@@ -1,5 +1,5 @@
-// Decides when a put or a writing transaction may be proposed, and then proposes it. Deletes do not come
-// here, because an operator must be able to free space in any state.
+// Decides when a put or a writing transaction may be proposed, and then proposes it. DeleteRange does not
+// come here, because an operator must be able to free space in any state.
 //
 // A write passes these checks in order. Most writes pass all of them at once, without an allocation.
 //
@@ -12,9 +12,10 @@
 //      for rewrites, and then for an engine that is far behind.
 //   4. A large transaction that is no rewrite passes the LargeTxnGate.
 //
-// Requests::propose() then checks its size and routes it. There it may wait again, while Proposals is busy.
-// A permit from step 3 or 4 is held until the write's outcome, even if the call has ended, since the entry
-// takes its memory either way. "The path of a put" in docs/architecture.md shows the whole path.
+// Requests::propose() then checks its size and routes it. There it may wait again, while Proposals is busy. A
+// permit from step 3 or 4 is held until the write's outcome, even if the call has ended, since the entry
+// takes its memory either way. A transaction's then passes on to its response. "The path of a put" in
+// docs/architecture.md shows the whole path.
 //
 // [loop] Has no state, and borrows the context.
 #pragma once

@@ -36,9 +36,9 @@ class ReplicatedState {
   v2::Store v2;
   StandbyState standby;
 
-  // There is no store while the member joins its cluster, or while the node is destroyed.
+  // There may be no store while the member joins its cluster, or while the node is destroyed.
   bool has_store() const { return store_ != nullptr; }
-  // These REQUIRE has_store().
+  // These REQUIRE has_store(), and applier() also that load() has run. Neither is checked.
   mvcc::Store& store() { return *store_; }
   const mvcc::Store& store() const { return *store_; }
   Applier& applier() { return *applier_; }

@@ -1,6 +1,6 @@
 // Sends a response that is too large to be held in memory, or for which the connection has no memory now. Its
 // records are read while it is sent, a little ahead of the client. So a client that reads gets all that it
-// asked for, as from etcd, and one that does not costs little. All records are those of one revision.
+// asked for, as from etcd, and one that does not costs little. Later writes do not change what it sends.
 //
 // This class does the waiting, and leaves the rest to its parts:
 //
@@ -10,7 +10,8 @@
 //      a part. The ResponseSender passes that on, and says whether to wait for the client or for memory.
 //
 // No permit and no grant is held while it waits for the client or for memory. Only the client's deadline
-// limits those waits. If a read fails, the message stays incomplete and the call ends with the error.
+// limits those waits, except that one for the memory of a whole response, as for JSON, or of a large request
+// ends after 6 s. If a read fails, the message stays incomplete and the call ends with the error.
 //
 // [loop] The call owns it until the call ends. Callbacks that come later do nothing.
 #pragma once
@@ -28,7 +29,8 @@ namespace quorate::server {
 class LongResponse : public std::enable_shared_from_this<LongResponse> {
  public:
   // For operations that have run. `revision` is that of the header. The permit is the one that the request
-  // was admitted with, and is released once the first records are sent, or before a wait.
+  // was admitted with, and is released once the first records are sent, or before a wait for the client,
+  // memory or a limit.
   static void send(UnaryCall& call, int64_t revision, std::vector<ResponseOp> ops, Permit admission = {});
   // For a Range whose result has a cursor.
   static void send(UnaryCall& call, const mvcc::RangeQuery& query, const mvcc::RangeResult& result);

@@ -41,7 +41,7 @@ class RecordRange {
 
  private:
   std::unique_ptr<char[]> keys_;                    // the key, followed by the range's end
-  uint64_t key_size_ : 28 = 0, end_size_ : 28 = 0;  // a request has at most 30 MiB
+  uint64_t key_size_ : 28 = 0, end_size_ : 28 = 0;  // a request has at most 128 MiB
   mvcc::SortOrder order_ : 3 = mvcc::SortOrder::kNone;
   mvcc::SortTarget target_ : 4 = mvcc::SortTarget::kKey;
   bool is_keys_only_ : 1 = false;

@@ -1,7 +1,7 @@
 // Executes a transaction that only reads, from a view of the store and without the log.
 //
-// All its reads see one revision. However many keys it compares, it handles only a slice of them in each
-// iteration of the loop, so other requests run in between.
+// All its reads see the store at one revision, unless a range names its own. However many keys it compares,
+// it handles only a slice of them in each iteration of the loop, so other requests run in between.
 //
 // Most transactions finish in their first slice, and wait for nothing. One that is large, or needs a second
 // slice, must hold a permit of the LargeTxnGate. Thousands may want one at the same time, so a transaction
