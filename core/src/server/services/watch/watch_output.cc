@@ -79,7 +79,9 @@ void WatchOutput::wait_for_memory(flow::Demand demand) {
 
 const flow::Grant& WatchOutput::grant() const {
   static const flow::Grant none;
-  return extras_.exists() ? extras_->output.grant_ : none;
+  if (!extras_.exists()) return none;
+  const auto& output = extras_->output;
+  return output.grant_;
 }
 
 void WatchOutput::use_grant(uint64_t bytes) {
