@@ -271,6 +271,7 @@ TEST_F(Behaviour, MoreStreamsThanUsualWhereTheOperatorAllowsThem) {
     bytes += headers(2 * n + 1, request({{":path", "/etcdserverpb.Watch/Watch"}}));
   ASSERT_TRUE(client.send(bytes, true));
   EXPECT_TRUE(wait_until(Millis(10'000), [&] { return server_->log().find(warning) != std::string::npos; }));
+  EXPECT_NE(server_->log().find("transport-tcp has no such limit"), std::string::npos);
 }
 
 TEST_F(Behaviour, ManyStreamsOnOneConnection) {
