@@ -150,6 +150,7 @@ TEST_F(Admission, ALargeTransactionThatRewritesDoesNotAlsoWaitForMemory) {
   const CallRef call = call_on_connection(txn(20, "small", &rewrite));
   rig.executor.run_until_idle();
   EXPECT_EQ(last_index(), before + 1);
+  call->cancel();  // its response waits for memory, and so keeps the call alive
 }
 
 }  // namespace
