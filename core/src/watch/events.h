@@ -15,6 +15,7 @@ struct EncodedEvent {
   int64_t revision = 0;
   bool is_delete = false;
   bool awaits_previous = false;  // RecentEvents is reading its previous value
+  uint16_t shared_response = 0;  // where SharedResponses looks for it
   uint32_t count = 1;            // of events
   plugin::Buffer plain;
   plugin::Buffer with_previous;  // empty until a watcher asked for it, and where it equals `plain`

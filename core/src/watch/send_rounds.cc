@@ -57,10 +57,12 @@ void SendRounds::round() {
   round_scheduled_ = false;
   if (source_.hold_back()) return;
   messages_in_round_ = 0;
+  shared_responses_.begin_round();
   for (size_t i = 0; i < dirty_.size(); ++i) {
     Stream* const stream = std::exchange(dirty_[i], nullptr);
     if (stream != nullptr) stream->on_round();
   }
+  shared_responses_.end_round();
   dirty_ = std::vector<Stream*>();
   next_round_ns_ = executor_.clock().monotonic_ns() +
                    std::min(messages_in_round_ * options_.round_ns_per_message, options_.round_ns_max);

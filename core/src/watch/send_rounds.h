@@ -8,6 +8,7 @@
 
 #include "runtime/scope.h"
 #include "watch/event_source.h"
+#include "watch/shared_responses.h"
 #include "watch/watcher.h"
 
 namespace quorate::watch {
@@ -32,6 +33,7 @@ class SendRounds {
 
   // For putting a message together. It is kept for its memory.
   std::vector<plugin::Buffer>& message() { return message_; }
+  SharedResponses& shared_responses() { return shared_responses_; }
   // The responses of one watcher share a packet, and count as one.
   void count_message() { ++messages_in_round_; }
   void count_events(uint64_t count) { sent_events_ += count; }
@@ -57,6 +59,7 @@ class SendRounds {
   uint64_t messages_in_round_ = 0, sent_events_ = 0, blocked_ = 0;
   std::vector<plugin::Buffer> message_;
   std::vector<Pack> packs_;
+  SharedResponses shared_responses_;
 };
 
 }  // namespace quorate::watch

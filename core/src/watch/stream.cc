@@ -373,12 +373,30 @@ void Stream::rewind(Watcher& w) {
   parts_.catch_up.unsync(w);
 }
 
-plugin::Buffer Stream::head_of_events(const Watcher& w, int64_t revision, bool more) {
+void Stream::write_head(wire::Writer& out, const Watcher& w, int64_t revision, bool is_fragment) const {
+  parts_.header(out, revision);
+  out.varint_field(2, static_cast<uint64_t>(w.id));
+  out.varint_field(7, is_fragment);
+}
+
+plugin::Buffer Stream::head_of_events(const Watcher& w, int64_t revision, bool is_fragment) const {
   wire::Writer head(kHeadBytes);
-  parts_.header(head, revision);
-  head.varint_field(2, static_cast<uint64_t>(w.id));
-  head.varint_field(7, more);
+  write_head(head, w, revision, is_fragment);
   return head.take();
+}
+
+void Stream::send_response(const Watcher& w, std::span<const EventRef> events, int64_t revision,
+                           bool is_fragment) {
+  if (events.size() == 1 && !is_fragment) {
+    const plugin::Buffer* shared = parts_.rounds.shared_responses().find_or_encode(
+        w, events[0], revision, kHeadBytes, [&](wire::Writer& out) { write_head(out, w, revision, false); });
+    if (shared != nullptr) return sink_.send({shared, 1});
+  }
+  std::vector<plugin::Buffer>& message = parts_.rounds.message();
+  message.push_back(head_of_events(w, revision, is_fragment));
+  for (const EventRef& event : events) message.push_back(w.previous ? event->with_previous : event->plain);
+  sink_.send({message.data(), message.size()});
+  message.clear();
 }
 
 void Stream::send_events(Watcher& w) {
@@ -394,23 +412,17 @@ void Stream::send_events(Watcher& w) {
   const int64_t last = events.back()->revision;
   QUORATE_ASSERT(last <= current || !parts_.source.store().in_parts(), "nothing unpublished is sent");
   const int64_t complete = w.synced() ? current : std::min(current, std::max(w.next() - 1, last));
-  std::vector<plugin::Buffer>& message = parts_.rounds.message();
   const bool joins = w.joins_revisions();
-  size_t at = 0;
-  while (at < events.size()) {
-    message.clear();
-    message.emplace_back();  // the head, once it is known whether this is all
-    const size_t end = end_of_response(w, at, parts_.options.max_response_bytes, joins);
-    for (; at < end; ++at) message.push_back(w.previous ? events[at]->with_previous : events[at]->plain);
-    const bool more = at < events.size();
-    const int64_t own = events[at - 1]->revision;
+  for (size_t begin = 0, end = 0; begin < events.size(); begin = end) {
+    end = end_of_response(w, begin, parts_.options.max_response_bytes, joins);
+    const bool more = end < events.size();
+    const int64_t own = events[end - 1]->revision;
     // Fragments are one response, with one header.
-    const bool continues = more && w.fragment && (joins || events[at]->revision == own);
-    message[0] = head_of_events(w, joins && (continues || !more) ? complete : own, continues);
-    sink_.send({message.data(), message.size()});
+    const bool continues = more && w.fragment && (joins || events[end]->revision == own);
+    send_response(w, std::span(events).subspan(begin, end - begin),
+                  joins && (continues || !more) ? complete : own, continues);
   }
   parts_.rounds.count_message();
-  message.clear();
   w.mark_sent();
   if (full()) block(true);
   if (blocked_ && !w.synced()) w.on_stream_full();

@@ -109,7 +109,10 @@ class Stream {
   void put_off(bool also_little);
   void rewind(Watcher& watcher);
   void send_events(Watcher& watcher);
-  plugin::Buffer head_of_events(const Watcher& watcher, int64_t revision, bool more);
+  void send_response(const Watcher& watcher, std::span<const EventRef> events, int64_t revision,
+                     bool is_fragment);
+  void write_head(wire::Writer& out, const Watcher& watcher, int64_t revision, bool is_fragment) const;
+  plugin::Buffer head_of_events(const Watcher& watcher, int64_t revision, bool is_fragment) const;
   void start_large(Watcher& watcher);
   void drop(Watcher& watcher);
   void drop_compacted(Watcher& watcher);

@@ -180,6 +180,8 @@ using WatchersById =
 // Watchers of the same keys.
 struct Group {
   explicit Group(KeyRange of) : keys(std::move(of)) {}
+  // REQUIRES: it has one.
+  bool has_several_watchers() const { return &watchers.front() != &watchers.back(); }
   const KeyRange keys;
   mutable boost::intrusive::list<Watcher, boost::intrusive::base_hook<GroupHook>,
                                  boost::intrusive::constant_time_size<false>>
