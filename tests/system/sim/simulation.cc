@@ -231,7 +231,7 @@ class Simulation {
     v2_.read_all();
     const std::string violation =
         wait("v2 keys are not read", 10 * kSecond, [&] { return v2_.has_read_all(); });
-    return violation.empty() ? v2_.verdict(!struck(Fault::kClockStep, Fault::kClockStep)) : violation;
+    return violation.empty() ? v2_.verdict(!struck(Fault::kClockDrift, Fault::kClockStep)) : violation;
   }
 
   // The same contents and state everywhere.
