@@ -120,6 +120,14 @@ rocksdb::ColumnFamilyOptions family_options(const Settings& settings, uint32_t k
   o.target_file_size_multiplier = 2;
   // Full tables move on by their size. With a lower count, RocksDB merges those that wait among themselves.
   o.level0_file_num_compaction_trigger = 8;
+  if (keyspace != 0) {
+    // Index records are removed at random, so each merge rewrites most of the next level. They are only read
+    // by scans, which many tables hardly slow down. A scan or a merge opens all of them at once.
+    const int more_tables = std::clamp(static_cast<int>(settings.open_files / 16) - 8, 0, 24);
+    o.level0_file_num_compaction_trigger += more_tables;
+    o.level0_slowdown_writes_trigger += more_tables;
+    o.level0_stop_writes_trigger += more_tables;
+  }
   o.disable_auto_compactions = true;  // until the first write
 #if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= 809
   if (keyspace == 0) o.bottommost_file_compaction_delay = INT32_MAX;  // seconds; see allow_ingest_behind

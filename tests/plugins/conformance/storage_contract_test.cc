@@ -55,17 +55,36 @@ TEST(RocksDb, AScanThatStopsEarlyReadsLittle) {
   EXPECT_LT(subject.disk().files->counters().bytes_read - before, 2 * kSize);
 }
 
-// Ascending keys, as core writes them: first few between two syncs, then many.
-TEST(RocksDb, ATrickleLeavesFewTablesAndAFloodIsNotMerged) {
-  const Engine engine("storage-rocksdb", {{"memtable", "2MiB"}, {"direct_writes", "false"}});
-  Subject subject(engine.target);
-  ASSERT_TRUE(subject.open().ok());
+uint64_t count_tables(Subject& subject) {
   struct Tables final : plugin::NameSink {
     void name(plugin::ByteView n) noexcept override {
       count += std::string_view(n.chars(), n.size).ends_with(".sst");
     }
     uint64_t count = 0;
-  };
+  } tables;
+  EXPECT_TRUE(subject.disk().files->list(subject.disk().directory.c_str(), &tables).ok());
+  return tables.count;
+}
+
+TEST(RocksDb, TheSecondKeyspaceIsMergedRarelyIfManyFilesMayBeOpen) {
+  for (const auto& [open_files, trigger] : {std::pair("512", 32U), std::pair("16", 8U)}) {
+    const Engine engine("storage-rocksdb", {{"open_files", open_files}, {"direct_writes", "false"}});
+    Subject subject(engine.target);
+    ASSERT_TRUE(subject.open().ok());
+    for (plugin::Mark mark = 1; mark <= trigger; ++mark) {
+      ASSERT_EQ(count_tables(subject), mark - 1);
+      ASSERT_TRUE(subject.write({{plugin::WriteKind::kPut, 1, "state", "v"}}, mark).ok());
+      ASSERT_TRUE(subject.store()->sync(mark).ok());
+    }
+    EXPECT_TRUE(eventually([&] { return count_tables(subject) == 1; })) << count_tables(subject);
+  }
+}
+
+// Ascending keys, as core writes them: first few between two syncs, then many.
+TEST(RocksDb, ATrickleLeavesFewTablesAndAFloodIsNotMerged) {
+  const Engine engine("storage-rocksdb", {{"memtable", "2MiB"}, {"direct_writes", "false"}});
+  Subject subject(engine.target);
+  ASSERT_TRUE(subject.open().ok());
   plugin::Mark mark = 1000;
   const auto write_and_sync = [&](uint64_t times, uint64_t size) {
     for (uint64_t i = 0; i < times; ++i) {
@@ -81,12 +100,7 @@ TEST(RocksDb, ATrickleLeavesFewTablesAndAFloodIsNotMerged) {
   constexpr uint64_t kMaxTables = 10;
   for (int i = 0; i < 16; ++i) {
     write_and_sync(1, 100);
-    Tables tables;
-    ASSERT_TRUE(eventually([&] {
-      tables.count = 0;
-      return subject.disk().files->list(subject.disk().directory.c_str(), &tables).ok() &&
-             tables.count <= kMaxTables;
-    })) << tables.count;
+    ASSERT_TRUE(eventually([&] { return count_tables(subject) <= kMaxTables; })) << count_tables(subject);
   }
 
   constexpr uint64_t kSyncs = 100, kSize = 600'000;
