@@ -17,20 +17,22 @@ bool Connection::flush() {
   return out_.empty();
 }
 
+// A turn of the client takes as long as its responses do. If it read once from each socket, a list beside
+// many writers would advance by only kReadSize in each turn.
 void Connection::receive() {
   // The connections of a thread share a buffer, which stays in the cache. Only an unused rest is copied.
-  constexpr size_t kReadSize = 1 << 18;
+  constexpr size_t kReadSize = 1 << 18, kMaxReads = 16;
   thread_local std::string buffer;
-  size_t size = 0;
-  do {
+  for (size_t reads = 1;; ++reads) {
     if (buffer.size() < in_.size() + kReadSize) buffer.resize(in_.size() + kReadSize);
-    size = socket_.read(buffer.data() + in_.size(), kReadSize);
+    const size_t size = socket_.read(buffer.data() + in_.size(), kReadSize);
     if (size == 0) return;
     received_at_ = now_ns();
     in_.copy(buffer.data(), in_.size());
     const std::string_view bytes(buffer.data(), in_.size() + size);
     in_ = bytes.substr(consume(bytes));
-  } while (socket_.has_buffered());
+    if (!socket_.has_buffered() && (size < kReadSize || reads >= kMaxReads)) return;
+  }
 }
 
 }  // namespace quorate::bench
