@@ -101,6 +101,11 @@ uint64_t CallFlow::bytes_to_wait_for(uint64_t min_bytes) const {
   return memory == nullptr ? min_bytes : flow::rules::turn_bytes(memory->usage(), min_bytes);
 }
 
+bool CallFlow::is_proven_reader() const {
+  const flow::Account* const memory = account();
+  return memory != nullptr && flow::rules::is_proven_reader(memory->usage());
+}
+
 bool CallFlow::has_much_queued() const {
   plugin::Connection* const connection = call_.connection();
   const uint64_t mark =

@@ -72,6 +72,8 @@ class CallFlow {
                     flow::Place place = flow::Place::kBack);
   // How much a long response should wait for at a time. It grows with what the client has read.
   uint64_t bytes_to_wait_for(uint64_t min_bytes) const;
+  // Whether the client has taken more than its socket can buffer, which proves that it reads.
+  bool is_proven_reader() const;
   // Whether the client should read before it is sent more. If so, Call::on_writable() follows when it has.
   bool has_much_queued() const;
 

@@ -50,13 +50,14 @@ void ResponseSender::finish(std::string_view outline, uint64_t size, int64_t rec
   call_.finish_slowly(plugin::Buffer::copy_of({outline.data(), outline.size()}), size, records);
 }
 
-// Each part can cost a trip to a worker thread. So parts grow with what the client has taken, while few
-// responses are under way.
+// Each part can cost a trip to a worker thread, and so an iteration of a busy loop. So parts grow with what
+// the client has taken, while few responses are under way.
 uint64_t ResponseSender::part_bytes(uint64_t read_bytes, const flow::Grant& grant) const {
   const NodeOptions& options = call_.context().options();
   const uint64_t share = options.budget.long_responses(options.worker_threads) / in_pieces_.responses();
-  const uint64_t large = options.worker_threads == 0 ? std::min<uint64_t>({256u << 10, share, 2 * read_bytes})
-                                                     : std::min<uint64_t>({1u << 20, share, 32 * read_bytes});
+  const bool grows_quickly = options.worker_threads != 0 || call_.flow().is_proven_reader();
+  const uint64_t large = grows_quickly ? std::min<uint64_t>({1u << 20, share, 32 * read_bytes})
+                                       : std::min<uint64_t>({256u << 10, share, 2 * read_bytes});
   if (large <= kPartBytes) return std::min(kPartBytes, in_pieces_.most_in_turn());
   // After a wait the part should fit into the grant, although it may be a record larger than was asked.
   return grant ? std::clamp(grant.bytes() / 8 * 7, kPartBytes, large) : large;

@@ -24,7 +24,8 @@ class ChunkSize {
   ChunkSize(std::shared_ptr<uint64_t> responses, uint64_t budget)
       : in_pieces_(std::move(responses)), budget_(budget) {}
 
-  void set_proxied() { is_proxied_ = true; }
+  // For a proxied stream, and for a client that is known to read.
+  void grow_quickly() { grows_quickly_ = true; }
   void on_taken(uint64_t bytes) { taken_bytes_ += bytes; }
   // The stream has to wait for memory or for its caller's limit.
   void reset() { taken_bytes_ = 0; }
@@ -45,16 +46,16 @@ class ChunkSize {
   }
 
  private:
-  // A local stream grows so slowly that a socket's buffers earn it no more than kMaxBytes.
+  // By default a stream grows so slowly that a socket's buffers earn it no more than kMaxBytes.
   uint64_t earned_bytes() const {
     return std::min<uint64_t>(
-        {taken_bytes_ / (is_proxied_ ? 1 : 32), budget_ / 2 / in_pieces_.responses(), 1U << 20});
+        {taken_bytes_ / (grows_quickly_ ? 1 : 32), budget_ / 2 / in_pieces_.responses(), 1U << 20});
   }
 
   const InPieces in_pieces_;
   const uint64_t budget_;
   uint64_t taken_bytes_ = 0;
-  bool is_proxied_ = false;
+  bool grows_quickly_ = false;
 };
 
 }  // namespace quorate::server

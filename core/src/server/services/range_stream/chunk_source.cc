@@ -37,7 +37,7 @@ void ChunkSource::close() {
 
 void ChunkSource::begin_proxied() {
   stream_.set_stage(Call::Stage::kProxied);
-  size_.set_proxied();
+  size_.grow_quickly();
 }
 
 Semaphore& ChunkSource::choose(bool is_repeat) {
@@ -132,6 +132,7 @@ bool ChunkSource::accept(const RangeChunk& chunk, uint64_t bytes) {
   sent_ += std::ssize(chunk.records);
   sent_bytes_ += bytes;
   size_.on_taken(bytes);
+  if (stream_.flow().is_proven_reader()) size_.grow_quickly();
   return true;
 }
 
