@@ -115,6 +115,15 @@ uint64_t lag_of(const Cluster& cluster, const Report& report) {
   return committed - report.applied;
 }
 
+const StandbyReport* standby_of(const Cluster& cluster) {
+  const Report* latest = nullptr;
+  for (const Member& member : cluster.members) {
+    if (!member.report || member.report->standby.role.empty()) continue;
+    if (latest == nullptr || member.report->applied > latest->applied) latest = &*member.report;
+  }
+  return latest == nullptr ? nullptr : &latest->standby;
+}
+
 std::set<Alarm> alarms_of(const Cluster& cluster) {
   std::set<Alarm> alarms;
   for (const Member& member : cluster.members)

@@ -54,6 +54,13 @@ struct History {
   std::optional<bool> compacts_itself;             // etcd does not say
 };
 
+// Of a cluster that began as a standby.
+struct StandbyReport {
+  std::string role;                  // empty: the cluster never was one
+  std::vector<std::string> sources;  // URLs; only root gets them
+  uint64_t lag_revisions = 0, lag_s = 0;
+};
+
 // What one endpoint says of the member behind it, in its Status response or in its metrics.
 struct Report {
   std::string endpoint;
@@ -68,6 +75,7 @@ struct Report {
   std::set<Alarm> alarms;                            // of all members
   std::vector<std::string> errors;                   // other than alarms and a missing leader
   TlsReport tls;
+  StandbyReport standby;
   std::string read_error;  // why a linearizable read failed; empty also if none was made
   History history;
   uint64_t limited_callers = 0, unenforced_callers = 0;  // over a limit of --limits-file
@@ -126,6 +134,8 @@ std::map<uint64_t, uint64_t> rival_leaders(const Cluster& cluster);
 inline constexpr int kRivalSeconds = 3;
 // The entries that some member has committed and `report`'s member has not applied.
 uint64_t lag_of(const Cluster& cluster, const Report& report);
+// As the member that has applied the most reports it. Null if the cluster never was a standby.
+const StandbyReport* standby_of(const Cluster& cluster);
 // The alarms that any member knows of.
 std::set<Alarm> alarms_of(const Cluster& cluster);
 // "0.3.0" for Quorate, "etcd 3.7.1", or "API 3.7.1" if it may be either.

@@ -9,6 +9,7 @@
 #include "client/internal/reason.h"
 #include "host/config/config_file.h"
 #include "inspect.pb.h"
+#include "standby.pb.h"
 #include "telemetry/root_samples.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/status/metrics.h"
@@ -113,6 +114,7 @@ class Probe {
       report = metrics.get();
       if (status.ok()) add_status(response, &report);
       if (status.ok() && !report.tls.due_clients.empty()) report.tls.users = ask_certificate_users();
+      if (status.ok() && !report.standby.role.empty()) report.standby.sources = ask_sources();
     }
     if (!status.ok())
       report.status_error = connection_ ? describe(status) : without_resolver_details(status.message);
@@ -153,6 +155,14 @@ class Probe {
     if (!connection_->call("/quoratepb.Inspect/Member", request, response, {.require_leader = false}).ok())
       return {};
     return parse_metrics(response.metrics()).tls.users;
+  }
+
+  // Empty unless the caller is root.
+  std::vector<std::string> ask_sources() const {
+    quoratepb::StandbyResponse response;
+    (void)connection_->call("/quoratepb.Standby/Status", quoratepb::StandbyStatusRequest(), response,
+                            {.require_leader = false});
+    return {response.source_urls().begin(), response.source_urls().end()};
   }
 
   client::Status call_status(pb::StatusResponse* response) const {

@@ -200,6 +200,7 @@ Report parse_metrics(std::string_view text) {
       report.copies.emplace(to_uint(labels["member"], 16).value_or(0), labels["address"]);
     if (name == "quorate_peer_clock_offset_seconds") report.clock_offsets_s.push_back(sample->exact);
     if (name == "quorate_longest_wait_seconds") report.longest_wait_s[labels["reason"]] = sample->value;
+    if (name == "quorate_standby_role" && sample->value != 0) report.standby.role = labels["role"];
     if (name == "quorate_leader_priority") report.leader_priority = sample->value;
     if (name == "quorate_preferred_leader_wait_seconds")
       report.preferred.push_back(
@@ -232,6 +233,8 @@ Report parse_metrics(std::string_view text) {
   report.has_inactive_authorizer = values["quorate_authorizer_inactive"] != 0;
   report.connections = values["quorate_client_connections"];
   report.connection_limit = values["quorate_client_connections_limit"];
+  report.standby.lag_revisions = values["quorate_standby_lag_revisions"];
+  report.standby.lag_s = values["quorate_standby_lag_seconds"];
   report.watch_lag_s = values["quorate_watch_lag_seconds"];
   return report;
 }

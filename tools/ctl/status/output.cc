@@ -84,6 +84,16 @@ std::string list_plugins(const Cluster& cluster) {
   return join(lines, "");
 }
 
+// A promoted standby works like any other cluster, and gets no line.
+std::string describe_standby(const Cluster& cluster) {
+  const StandbyReport* standby = standby_of(cluster);
+  if (standby == nullptr || standby->role == "primary") return "";
+  std::string text = "This cluster is a standby";
+  if (!standby->sources.empty()) text += " of " + printable(join(standby->sources, ", "));
+  return text + ". Role: " + printable(standby->role) + ". Lag: " + to_string(standby->lag_revisions) +
+         " revisions, " + to_string(standby->lag_s) + " s.\n";
+}
+
 std::string object(const Fields& fields) {
   std::vector<std::string> parts;
   parts.reserve(fields.size());
@@ -127,6 +137,13 @@ std::string member_json(const Cluster& cluster, const Member& member) {
                  {"certificateExpiry", text_or_null(expiry ? format_time(expiry->unix_s) : "")}});
 }
 
+std::string standby_json(const StandbyReport& standby) {
+  return object({{"role", json_quote(standby.role)},
+                 {"sourceURLs", strings(standby.sources)},
+                 {"lagRevisions", to_string(standby.lag_revisions)},
+                 {"lagSeconds", to_string(standby.lag_s)}});
+}
+
 }  // namespace
 
 std::string to_text(const Cluster& cluster, const std::vector<Finding>& findings) {
@@ -135,7 +152,7 @@ std::string to_text(const Cluster& cluster, const std::vector<Finding>& findings
   for (const Member& member : cluster.members) rows.push_back(row_of(cluster, member));
   Row header = {"NAME", "ID", "ROLE", "VERSION", "ENGINE", "LAG", "SIZE / QUOTA", "ALARMS", "CERT EXPIRY"};
   if (has_priorities(cluster)) header.emplace_back("PRIORITY");
-  std::string text = format_table(header, rows) + list_plugins(cluster);
+  std::string text = format_table(header, rows) + list_plugins(cluster) + describe_standby(cluster);
   if (findings.empty()) text += "Nothing needs attention.\n";
   for (const Finding& finding : findings)
     text.append(finding.is_error ? "Error: " : "Warning: ").append(finding.text).append("\n");
@@ -152,10 +169,13 @@ std::string to_json(const Cluster& cluster, const std::vector<Finding>& findings
                                {"kind", json_quote(finding.kind)},
                                {"member", id_or_null(finding.member)},
                                {"message", json_quote(finding.text)}}));
-  return object({{"clusterID", id_or_null(cluster.id)},
-                 {"leader", id_or_null(leader_of(cluster))},
-                 {"members", array(members)},
-                 {"findings", array(problems)}});
+  Fields fields = {{"clusterID", id_or_null(cluster.id)},
+                   {"leader", id_or_null(leader_of(cluster))},
+                   {"members", array(members)},
+                   {"findings", array(problems)}};
+  if (const StandbyReport* standby = standby_of(cluster))
+    fields.emplace_back("standby", standby_json(*standby));
+  return object(fields);
 }
 
 }  // namespace quorate::ctl::status
