@@ -202,7 +202,8 @@ int member_replace(const Arguments& arguments) {
     if (const plugin::Status status = host::parse_urls(join(urls, ","), &parsed); !status.ok())
       throw Failure(kBadArguments, std::string("--peer-urls: ") + status.text());
   }
-  members::replace(Context(arguments), arguments.operands[0], urls, arguments.boolean("force"));
+  members::replace(Context(arguments), arguments.operands[0],
+                   {urls, arguments.boolean("force"), !arguments.boolean("no-wait")});
   return 0;
 }
 

@@ -243,13 +243,12 @@ List list_with_quorum(const Context& context) {
 
 }  // namespace
 
-void replace(const Context& context, const std::string& name, const std::vector<std::string>& peer_urls,
-             bool force) {
+void replace(const Context& context, const std::string& name, const ReplaceOptions& options) {
   List list = list_with_quorum(context);
   const Journal journal(list.header().cluster_id(), name);
-  Replacement replacement = plan(context, list, name, journal.read(), force);
+  Replacement replacement = plan(context, list, name, journal.read(), options.force);
   const pb::Member* const added = at_new_urls(list, replacement);
-  if (!peer_urls.empty()) replacement.peer_urls = peer_urls;
+  if (!options.peer_urls.empty()) replacement.peer_urls = options.peer_urls;
   if (const pb::Member* other = at_new_urls(list, replacement); other != added)
     throw Failure(kError, added != nullptr
                               ? "the new member " + label(*added) + " has other --peer-urls; remove it first"
@@ -267,6 +266,9 @@ void replace(const Context& context, const std::string& name, const std::vector<
           ". Start it with an empty data directory, and with these lines at the end of "
           "/etc/default/quorate:\n\n" +
           join_settings(list.members(), id, name, join(replacement.peer_urls, ",")) + "\n\n");
+  // The journal stays, so that the command can be repeated.
+  if (!options.waits && learner->islearner())
+    return print("Once it runs, promote it:\n  quoratectl member promote " + hex(id) + " --wait\n");
   await_promotion(context, cluster, hex(id), &id);
   journal.write({0, replacement.peer_urls});
   print("Promoted the member " + hex(id) + ". The replacement is complete.\n");

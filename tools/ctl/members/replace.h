@@ -8,9 +8,12 @@
 
 namespace quorate::ctl::members {
 
-// Without `peer_urls`, the new member has those of the old one. Returns when it votes.
-void replace(const Context& context, const std::string& name, const std::vector<std::string>& peer_urls,
-             bool force);
+struct ReplaceOptions {
+  std::vector<std::string> peer_urls;  // of the new member; empty: those of the old one
+  bool force = false;
+  bool waits = true;  // until the new member votes; otherwise only until it is added
+};
+void replace(const Context& context, const std::string& name, const ReplaceOptions& options);
 
 // `member` is a name or an ID. Waits without a time limit, with its progress on standard error. Sets *id, and
 // returns the list in which the member votes.
