@@ -7,6 +7,7 @@
 #include "tools/ctl/commands.h"
 #include "tools/ctl/setup/files.h"
 #include "tools/ctl/setup/instructions.h"
+#include "tools/ctl/setup/inventory.h"
 #include "tools/ctl/setup/renewal.h"
 #include "tools/ctl/setup/request.h"
 #include "tools/ctl/terminal.h"
@@ -59,6 +60,8 @@ void add(Directory& directory, const Arguments& arguments, bool is_new) {
   for (const Holder& client : clients) explain_client(directory, client);
   if (!founders.empty()) explain_end_of_founding(founders);
   explain_changes(directory, changes);
+  if (!founders.empty() && (is_new || request.founds_cluster))
+    explain_playbook(directory, founders[0].cluster);
   if (request.named.empty() && reissued.empty() && changes.lines.empty())
     print("No member's settings have changed.\n");
 }
@@ -89,6 +92,7 @@ void choose_primary(Directory& directory, const std::string& cluster) {
   print_line(
       {"Clients, new members and new standbys now use ", cluster, ". Only `standby promote` promotes it."});
   explain_changes(directory, changes);
+  for (const std::string& former : record.former_primaries()) explain_retirement(record, former);
 }
 
 enum class Action : uint8_t { kAdd, kRenew, kRenewAll, kRevoke, kChangeCa, kChoosePrimary };
@@ -150,6 +154,7 @@ int run(const Arguments& arguments) {
       break;
   }
   write_files(directory.path(), {{"restore.env", restore_environment(record)}});
+  directory.update_inventory();
   if (directory.update_rules()) explain_rules(directory, is_new);
   for (const std::string& warning : directory.authorities().warnings())
     print_error("Warning: " + warning + "\n");
@@ -167,7 +172,8 @@ Command command() {
       kAnyNumber,
       "Write the certificates and settings of a secured cluster",
       "The first call writes a folder for each member, the administrator and Prometheus. Later calls add to "
-      "them, renew or revoke. Every call, also one without arguments, updates the alert rules. It only "
+      "them, renew or revoke. Every call, also one without arguments, updates the alert rules and the "
+      "inventory for Ansible. It only "
       "writes files, and prints what to copy or change where.",
       "quoratectl setup n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n"
       "quoratectl setup --client=app\n"

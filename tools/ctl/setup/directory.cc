@@ -11,6 +11,7 @@
 #include "tools/ctl/commands.h"
 #include "tools/ctl/private_files.h"
 #include "tools/ctl/setup/files.h"
+#include "tools/ctl/setup/inventory.h"
 #include "tools/ctl/text.h"
 
 namespace quorate::ctl::setup {
@@ -180,6 +181,13 @@ Changes Directory::update_settings() {
     (name.ends_with(".json") ? changes.has_new_targets : changes.has_new_jobs) = true;
   }
   return changes;
+}
+
+void Directory::update_inventory() const {
+  const fs::path folder = path_ / kInventoryFolder;
+  write_files(folder, {{kHostsFile, inventory_hosts(record_)}});
+  if (!fs::exists(fs::symlink_status(folder / kVariablesFile)))
+    write_files(folder, {{kVariablesFile, inventory_variables()}});
 }
 
 bool Directory::update_rules() {

@@ -35,6 +35,8 @@ class Directory {
   Changes update_settings();
   // Gives the folder for Prometheus, if there is one, this release's alert rules. False: nothing has changed.
   bool update_rules();
+  // Rewrites the hosts for Ansible. The operator's variables are written only if they are missing.
+  void update_inventory() const;
   // Also makes the CAs that the record has gained.
   void save();
 

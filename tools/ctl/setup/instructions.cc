@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "tools/ctl/setup/inventory.h"
 #include "tools/ctl/terminal.h"
 #include "tools/ctl/text.h"
 
@@ -70,10 +71,10 @@ void explain_lines(const std::vector<std::string>& lines, const std::vector<Hold
 
 void print_line(const std::vector<std::string>& parts) { print(join(parts, "") + "\n"); }
 
-std::string names_of(const std::vector<Holder>& holders) {
+std::string names_of(const std::vector<Holder>& holders, const std::string& separator) {
   std::vector<std::string> names(holders.size());
   std::ranges::transform(holders, names.begin(), &Holder::name);
-  return join(names, ", ");
+  return join(names, separator);
 }
 
 std::string machine_of(const Holder& holder) {
@@ -152,6 +153,33 @@ void explain_rules(const Directory& directory, bool is_first_call) {
                 kRulesFile, "|' /etc/prometheus/prometheus.yml"});
   print_line({"Check that this finds the rules in ", kPrometheusFolder, ", and then reload Prometheus:\n",
               "  promtool check config /etc/prometheus/prometheus.yml"});
+}
+
+void explain_retirement(const Record& record, const std::string& cluster) {
+  const std::vector<Holder> members = record.members(cluster);
+  if (members.empty()) return;
+  print(
+      "After the promotion, save a snapshot and keep it. A backup agent pauses for a minute when it moves to "
+      "another cluster, and only "
+      "this snapshot has the revisions of that time:\n  quoratectl snapshot save promotion.db\n");
+  print_line({"Then run as root on ", names_of(members), ":\n  systemctl disable --now quorate"});
+  print_line(
+      {"Once all of them are down for good, revoke them. That also removes them from Prometheus's targets:\n "
+       " quoratectl setup --revoke=",
+       names_of(members, ",")});
+  print_line(
+      {"QuorateQuorumLost fires for a day after a cluster's last scrape. To silence it:\n  amtool silence "
+       "add --duration=25h --comment=retired job=",
+       job_of(cluster)});
+}
+
+void explain_playbook(const Directory& directory, const std::string& new_cluster) {
+  const std::string inventory = directory.path() + "/" + kInventoryFolder;
+  print_line(
+      {"With Ansible, one command takes the steps for the members instead (docs/operate/playbooks.md)",
+       new_cluster == kFirstCluster ? ". First name the package in " + inventory + "/" + kVariablesFile : "",
+       ":\n  ansible-playbook -i ", shell_word(inventory), " /usr/share/quorate/ansible/deploy.yml",
+       " -e quorate_create=", new_cluster});
 }
 
 void explain_revocation(const Directory& directory, const std::vector<Holder*>& holders) {

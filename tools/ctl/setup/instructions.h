@@ -6,7 +6,7 @@
 namespace quorate::ctl::setup {
 
 void print_line(const std::vector<std::string>& parts);
-std::string names_of(const std::vector<Holder>& holders);
+std::string names_of(const std::vector<Holder>& holders, const std::string& separator = ", ");
 std::string machine_of(const Holder& holder);
 
 // For folders that are yet to be installed.
@@ -19,6 +19,9 @@ void explain_client(const Directory& directory, const Holder& client);
 void explain_install(const std::vector<Holder*>& holders, const std::string& files);
 void explain_changes(const Directory& directory, const Changes& changes);
 void explain_rules(const Directory& directory, bool is_first_call);
+// For the source of a standby that has become the primary.
+void explain_retirement(const Record& record, const std::string& cluster);
+void explain_playbook(const Directory& directory, const std::string& new_cluster);
 void explain_revocation(const Directory& directory, const std::vector<Holder*>& holders);
 
 }  // namespace quorate::ctl::setup

@@ -114,6 +114,15 @@ std::vector<std::string> Record::clusters() const {
   return names;
 }
 
+std::vector<std::string> Record::former_primaries() const {
+  std::vector<std::string> names;
+  // The bound ends a cycle in an edited file.
+  for (auto at = standbys.find(primary); at != standbys.end() && names.size() < standbys.size();
+       at = standbys.find(at->second))
+    names.push_back(at->second);
+  return names;
+}
+
 std::string Record::initial_cluster(const std::string& cluster) const {
   std::vector<std::string> entries;
   for (const Holder& one : members(cluster)) entries.push_back(one.name + "=" + one.url(one.peer_port));

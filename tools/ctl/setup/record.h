@@ -52,6 +52,8 @@ struct Record {
 
   std::vector<std::string> clusters() const;
   bool has_cluster(const std::string& name) const { return name == kFirstCluster || standbys.contains(name); }
+  // The cluster that the primary began as a standby of, and the sources of that one.
+  std::vector<std::string> former_primaries() const;
   std::string initial_cluster(const std::string& cluster) const;
   std::string endpoints(const std::string& cluster) const;
   std::vector<std::string> cas() const;

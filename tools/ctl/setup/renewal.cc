@@ -77,6 +77,18 @@ void explain_check(const Record& record, const std::string& cluster, const CaNam
               "' quoratectl status"});
 }
 
+// Once the old CA is retired, a client that still has its old certificate is locked out.
+void explain_clients(const Directory& directory, const std::vector<Holder*>& holders) {
+  std::string folders;
+  for (const Holder* holder : holders)
+    if (!holder->is_member() && !holder->is_backup()) folders += "  " + directory.folder_of(*holder) + "\n";
+  if (!folders.empty())
+    print(
+        "Deliver these folders to their clients before --change-ca=retire, which locks out those that lack "
+        "them:\n" +
+        folders);
+}
+
 void explain_next(Stage stage, bool affects_clients, const std::string& only) {
   if (stage == Stage::kRetire)
     return print(
@@ -126,6 +138,7 @@ void change_ca(Directory& directory, const std::string& stage_name, const std::s
   else
     explain_install(holders, "*.crt");
   for (const std::string& cluster : record.clusters()) explain_check(record, cluster, cas, stage);
+  if (stage == Stage::kIssue) explain_clients(directory, holders);
   explain_next(stage, cas.contains(kClientCa), only);
 }
 

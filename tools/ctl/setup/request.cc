@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "tools/ctl/commands.h"
+#include "tools/ctl/setup/instructions.h"
 #include "tools/ctl/setup/settings.h"
 #include "tools/ctl/text.h"
 
@@ -46,7 +47,14 @@ std::string cluster_for(const Record& record, const std::string& name) {
 
 // False: it exists.
 bool add_standby(const std::string& name, Record* record) {
-  if (!record->members(name).empty()) return false;
+  const std::vector<Holder> members = record->members(name);
+  if (!members.empty() && std::ranges::count(record->former_primaries(), name) != 0)
+    throw Failure(kError, name +
+                              " is a former primary, which cannot become a standby. To use its machines "
+                              "again, run `setup --revoke=" +
+                              names_of(members, ",") +
+                              "`, and then this command with a new name, such as --standby=" + name + "2");
+  if (!members.empty()) return false;
   if (record->has_cluster(name))
     throw Failure(kError, "the name " + name + " belongs to a cluster without members; choose another");
   if (record->members(record->primary).empty())

@@ -133,12 +133,15 @@ std::string restore_environment(const Record& record) {
   return text;
 }
 
+// The alert rules select the jobs by "quorate" and "backup", and etcd's dashboard by "etcd".
+std::string job_of(const std::string& cluster) {
+  return cluster == kFirstCluster ? "quorate-etcd" : "quorate-etcd-" + cluster;
+}
+
 Files prometheus_files(const Record& record) {
-  // The alert rules select the jobs by "quorate" and "backup", and etcd's dashboard by "etcd".
   std::map<std::string, std::vector<std::string>> jobs = {{"backup", {}}};
   for (const std::string& cluster : record.clusters()) {
-    std::vector<std::string>& targets =
-        jobs[cluster == kFirstCluster ? "quorate-etcd" : "quorate-etcd-" + cluster];
+    std::vector<std::string>& targets = jobs[job_of(cluster)];
     for (const Holder& one : record.members(cluster))
       if (one.metrics_port != 0) targets.push_back(json_quote(host_and_port(one.host, one.metrics_port)));
   }

@@ -28,6 +28,7 @@ std::vector<std::string> update_environment(const Record& before, const Record& 
 // The lines that a restore of the primary cluster needs, among them its current members.
 std::string restore_environment(const Record& record);
 
+std::string job_of(const std::string& cluster);
 // prometheus.yml, and a list of targets for each of its jobs.
 Files prometheus_files(const Record& record);
 // The contents of kRulesFile.
