@@ -1,0 +1,111 @@
+"""Inspects the installation of one service, `unit`, and returns it as `machine`. It changes nothing."""
+from __future__ import annotations
+
+import dataclasses
+import grp
+import os
+import re
+import shlex
+import shutil
+from pathlib import Path
+
+from ansible.module_utils.basic import AnsibleModule
+from ansible.module_utils.quorate.env_file import EnvFile
+from ansible.module_utils.quorate.machine import (DEFAULT_DATA_DIR, FIRST_START_FILE, LIMITS_RECORD, Machine, digest,
+                                                  has_settings)
+
+
+def read(path: Path) -> bytes:
+    return path.read_bytes() if path.is_file() else b""
+
+
+def inspect_program(module: AnsibleModule, machine: Machine) -> None:
+    # In the order of systemd's search.
+    program = shutil.which("quorate", path="/usr/local/bin:/usr/bin")
+    if not program:
+        return
+    machine.program = os.path.realpath(program)
+    machine.version = "".join(re.findall(r"^quorate (\S+)", module.run_command([program, "--version"])[1], re.M))
+    state = ""
+    if shutil.which("dpkg-query"):
+        state = module.run_command(["dpkg-query", "--show", "--showformat=${db:Status-Status}", "quorate"])[1]
+    is_deb = machine.program == "/usr/bin/quorate" and state not in ("", "not-installed", "config-files")
+    machine.package_kind = "deb" if is_deb else "tarball"
+    if is_deb and state != "installed":
+        machine.version = ""  # dpkg was interrupted
+
+
+def inspect_service(module: AnsibleModule, unit: str, machine: Machine) -> None:
+    properties = "ActiveState,UnitFileState,MainPID,Environment,EnvironmentFiles,ExecStart"
+    output = module.run_command(["systemctl", "show", f"--property={properties}", unit], check_rc=True)[1]
+    pairs = [line.partition("=")[::2] for line in output.splitlines()]
+    shown = dict(pairs)
+    machine.state = shown["ActiveState"]
+    machine.is_enabled = shown.get("UnitFileState") == "enabled"
+    machine.unit_values = dict(word.partition("=")[::2] for word in shlex.split(shown.get("Environment", "")))
+    machine.awaits_first_start = unit == "quorate" and os.path.exists(FIRST_START_FILE)
+
+    for name, value in pairs:
+        if name == "EnvironmentFiles" and value.split(" (")[0] not in (f"/etc/default/{unit}", FIRST_START_FILE):
+            machine.unsupported = "EnvironmentFile=" + value.split(" (")[0]
+    command = "".join(re.findall(r"argv\[\]=(.*?) ;", shown.get("ExecStart", "")))
+    if command and not re.fullmatch(r"(/usr(/local)?/bin/)?quorate(ctl backup run \$BACKUP_FLAGS)?", command):
+        machine.unsupported = "its own ExecStart="
+
+    process = Path("/proc", shown["MainPID"])
+    try:
+        words = (process / "environ").read_bytes().decode(errors="replace").split("\0")
+        machine.running_values = dict(word.partition("=")[::2] for word in words if word)
+        machine.runs_old_program = os.readlink(process / "exe").endswith(" (deleted)")
+    except (FileNotFoundError, ProcessLookupError):
+        machine.running_values = None
+
+
+def inspect_folder(folder: Path, machine: Machine) -> None:
+    for path in folder.glob("*"):
+        machine.digests[path.name] = digest(read(path))
+        if path.suffix in (".crt", ".crl") or path.name == LIMITS_RECORD:
+            machine.public_texts[path.name] = read(path).decode(errors="replace")
+    machine.has_limits = has_settings(read(folder / "limits.toml"))
+
+
+def inspect_data(machine: Machine) -> None:
+    values = {**machine.unit_values, **machine.effective}
+    data = Path(values.get("ETCD_DATA_DIR") or DEFAULT_DATA_DIR)
+    files = [*data.glob("member/**/*"), *(Path(values["ETCD_WAL_DIR"]).glob("*.wal") if values.get("ETCD_WAL_DIR") else [])]
+    # A refused start leaves only folders and empty locks.
+    machine.has_data = any(path.name != "lock" and not path.is_dir() for path in files)
+    machine.old_data = [path.name for path in data.glob("old-*")]
+
+    prefix = Path(machine.program or "/").parent.parent
+    candidates = [data / "plugins.toml", prefix / "etc/quorate/plugins.toml"]
+    if values.get("QUORATE_PLUGINS"):
+        candidates = [Path(values["QUORATE_PLUGINS"])]
+    elif prefix == Path("/usr"):
+        candidates.append(Path("/etc/quorate/plugins.toml"))
+    if found := next((path for path in candidates if path.is_file()), None):
+        machine.plugins_file, machine.plugins_digest = str(found), digest(read(found))
+        machine.has_packaged_plugins = read(found) == read(prefix / "share/doc/quorate/plugins.toml")
+
+
+def main() -> None:
+    module = AnsibleModule({"unit": {"required": True}, "folder": {"required": True}}, supports_check_mode=True)
+    unit = module.params["unit"]
+    machine = Machine()
+    inspect_program(module, machine)
+    inspect_service(module, unit, machine)
+    inspect_folder(Path(module.params["folder"]), machine)
+    try:
+        machine.has_group = bool(grp.getgrnam(unit))
+    except KeyError:
+        machine.has_group = False
+    settings = EnvFile(read(Path("/etc/default", unit)).decode(errors="replace"))
+    machine.has_block, machine.block = settings.has_block, settings.block
+    machine.own_values, machine.effective = settings.own_values, settings.effective
+    if unit == "quorate":
+        inspect_data(machine)
+    module.exit_json(machine=dataclasses.asdict(machine))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,1 @@
+"""What the playbooks' modules share. The machines may have Python 3.9."""

@@ -1,0 +1,108 @@
+"""Asks and changes one cluster with quoratectl, as its administrator. It runs on the control machine."""
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import time
+from dataclasses import dataclass, field
+from typing import Any, Callable
+
+from .layout import Layout, Service
+from .refusal import Refusal
+
+# Kinds of finding in `quoratectl status`. Its exit code cannot judge a restart: "tls-file" and "peer-ca" are only
+# warnings, but forbid one, and NOSPACE is an error whose cure needs one.
+_FORBID_RESTARTS = {"two-leaders", "members-disagree", "no-member-list", "no-quorum", "tls-file", "peer-ca"}
+# A restart of the member that has one of these may be its cure.
+_FORBID_OTHER_RESTARTS = {"unreachable", "not-checked", "not-started", "no-leader", "old-leader", "lag",
+                          "read-failed", "member-error"}
+
+
+@dataclass
+class Status:
+    """The output of `quoratectl status -w json`. It is empty if no member has answered."""
+
+    members: list[dict[str, Any]] = field(default_factory=list)
+    findings: list[dict[str, Any]] = field(default_factory=list)
+    standby_role: str = ""
+    error: str = ""
+
+    @property
+    def has_quorum(self) -> bool:
+        """Only then is the list of members current."""
+        return bool(self.members) and not any(
+            finding["kind"] in ("no-member-list", "no-leader", "no-quorum") and not finding["member"]
+            for finding in self.findings)
+
+    def at_url_of(self, member: Service) -> dict[str, Any] | None:
+        return next((listed for listed in self.members if member.peer_url in listed["peerURLs"]), None)
+
+    def named(self, name: str) -> dict[str, Any] | None:
+        return next((listed for listed in self.members if listed["name"] == name), None)
+
+    def is_up(self, name: str) -> bool:
+        return (self.named(name) or {}).get("state") == "up"
+
+    def obstacles_to_restart(self, name: str) -> list[str]:
+        if not self.members:
+            return [self.error]
+        # The quorum needs neither this member nor a learner.
+        spared = {listed["id"] for listed in self.members if listed["name"] == name or listed["role"] == "learner"}
+
+        def forbids(finding: dict[str, Any]) -> bool:
+            if finding["kind"] == "alarm":
+                return "CORRUPT" in finding["message"]
+            if finding["kind"] == "certificate":
+                return bool(finding["severity"] == "error")
+            return finding["kind"] in _FORBID_RESTARTS or (
+                finding["kind"] in _FORBID_OTHER_RESTARTS and finding["member"] not in spared)
+        return [finding["message"] for finding in self.findings if forbids(finding)]
+
+
+def wait_for(obstacles: Callable[[], list[str]], seconds: float) -> list[str]:
+    """Returns the obstacles that are left after that time."""
+    deadline = time.monotonic() + seconds
+    while (left := obstacles()) and time.monotonic() < deadline:
+        time.sleep(1)
+    return left
+
+
+class Cluster:
+    def __init__(self, layout: Layout, name: str, program: str) -> None:
+        self._program = program
+        admin = layout.folder / "admin"
+        self._environment = {
+            **{key: value for key, value in os.environ.items() if not key.startswith("ETCDCTL_")},
+            "ETCDCTL_ENDPOINTS": ",".join(member.client_url for member in layout.members_of(name)),
+            "ETCDCTL_CACERT": str(admin / "ca.crt"),
+            "ETCDCTL_CERT": str(admin / "client.crt"),
+            "ETCDCTL_KEY": str(admin / "client.key"),
+            "XDG_STATE_HOME": str(layout.journal.folder)}
+
+    def attempt(self, *words: str, seconds: float | None = None) -> subprocess.CompletedProcess[str]:
+        try:
+            return subprocess.run([self._program, *words], env=self._environment, stdin=subprocess.DEVNULL,
+                                  capture_output=True, text=True, errors="replace", timeout=seconds, check=False)
+        except OSError as error:
+            raise Refusal(f"Cannot run {self._program} on the control machine: {error.strerror}. Install it, or set "
+                          "quorate_ctl to its path.") from error
+        except subprocess.TimeoutExpired as error:
+            raise Refusal(f"`quoratectl {' '.join(words)}` has not ended within {seconds} s. Check `quoratectl "
+                          "status`, and repeat the command.") from error
+
+    def run(self, *words: str, seconds: float | None = None) -> str:
+        ended = self.attempt(*words, seconds=seconds)
+        if ended.returncode != 0:
+            raise Refusal(f"`quoratectl {' '.join(words)}` has failed: {ended.stderr.strip()}")
+        return ended.stdout
+
+    def status(self) -> Status:
+        ended = self.attempt("status", "-w", "json")
+        if not ended.stdout.startswith("{"):
+            return Status(error=ended.stderr.strip())
+        output = json.loads(ended.stdout)
+        return Status(output["members"], output["findings"], output.get("standby", {}).get("role", ""))
+
+    def users(self) -> list[str]:
+        return list(json.loads(self.run("user", "list", "-w", "json")).get("users", []))

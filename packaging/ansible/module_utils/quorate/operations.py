@@ -1,0 +1,120 @@
+"""The steps of a run that take place on the control machine, with quoratectl. Each may be repeated."""
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+from .cluster import Cluster, wait_for
+from .layout import Layout, Service
+from .refusal import Refusal
+
+
+class Operations:
+    """Each public method is a `step` of the module quorate_cluster, and returns what that adds to its result."""
+
+    def __init__(self, layout: Layout, program: str, seconds: int) -> None:
+        self._layout, self._program, self._seconds = layout, program, seconds
+        # For a state that should be there already. It outlasts an election, and the 5 s of --strict-reconfig-check.
+        self._patience = min(seconds, 60)
+
+    def _cluster(self, name: str) -> Cluster:
+        return Cluster(self._layout, name, self._program)
+
+    def _member(self, host: str) -> Service:
+        return next(member for member in self._layout.members if member.host == host)
+
+    def add_user(self, name: str, cluster: str = "") -> dict[str, Any]:
+        """Gives a service the role root."""
+        target = self._cluster(cluster or self._layout.primary)
+        if name not in target.users():
+            target.run("user", "add", name, "--no-password")
+        target.run("user", "grant-role", name, "root")
+        return {}
+
+    def save_seed(self, standby: str, source: str, path: str, is_in_use: bool) -> dict[str, Any]:
+        """The snapshot must have the standby's user."""
+        self.add_user(f"standby-{standby}", source)
+        if not (is_in_use and Path(path).exists()):
+            self._cluster(source).run("snapshot", "save", str(self._layout.journal.path(Path(path).name)))
+        return {}
+
+    def await_turn(self, host: str) -> dict[str, Any]:
+        member = self._member(host)
+        cluster = self._cluster(member.cluster)
+        if obstacles := wait_for(lambda: cluster.status().obstacles_to_restart(member.name), self._patience):
+            raise Refusal(f"{member.name} is not restarted. {' '.join(obstacles)} Repair that, and repeat the run.")
+        return {"changed": False}
+
+    def add_member(self, host: str, aside: str) -> dict[str, Any]:
+        """Makes it a learner, in place of a voter of its name. Returns the member list for its first start."""
+        member = self._member(host)
+        cluster = self._cluster(member.cluster)
+        self._layout.journal.write(f"join-{member.name}", {"aside": aside})
+        entries: list[str] = []
+
+        def attempt() -> list[str]:
+            status = cluster.status()
+            if not status.has_quorum:
+                return [f"{member.cluster} has no quorum. {status.error}"]
+            listed, namesake = status.at_url_of(member), status.named(member.name)
+            if listed and not listed["clientURLs"]:
+                entries.extend(f"{member.name if one is listed else one['name']}={url}"
+                               for one in status.members for url in one["peerURLs"])
+                return []
+            if not namesake:
+                words = ["add", member.name, "--learner", f"--peer-urls={member.peer_url}"]
+            elif namesake["role"] == "learner":
+                words = ["remove", namesake["id"]]
+            else:
+                words = ["replace", member.name, "--no-wait", f"--peer-urls={member.peer_url}"]
+            return [cluster.attempt("member", *words).stderr.strip() or "The member list has not changed yet."]
+        if obstacles := wait_for(attempt, self._patience):
+            raise Refusal(f"Cannot add {member.name}. {obstacles[0]}")
+        return {"initial_cluster": ",".join(entries)}
+
+    def promote(self, host: str) -> dict[str, Any]:
+        member = self._member(host)
+        self._cluster(member.cluster).run("member", "promote", member.name, "--wait", seconds=self._seconds)
+        self._layout.journal.remove(f"join-{member.name}")
+        return {}
+
+    def begin_restore(self, entry: dict[str, Any]) -> dict[str, Any]:
+        self._layout.journal.write("restore", entry)
+        return {}
+
+    def end_restore(self) -> dict[str, Any]:
+        """Returns what the restore has undone."""
+        layout = self._layout
+        cluster = self._cluster(layout.primary)
+        standbys = [name for name in layout.clusters if layout.sources.get(name) == layout.primary]
+        services = [f"standby-{name}" for name in standbys] + ([layout.backup.name] if layout.backup else [])
+        lines = [f"The standby {name} cannot follow the restored cluster, and may have newer data. Save a snapshot of "
+                 "it, and then give it a new start, as docs/operate/standby.md describes." for name in standbys]
+        users = cluster.users()
+        lines += [f"The snapshot lacks the user {name}. Run `quoratectl user add {name} --no-password` and "
+                  f"`quoratectl user grant-role {name} root`." for name in services if name not in users]
+        if json.loads(cluster.run("auth", "status", "-w", "json")).get("enabled"):
+            lines.append("Users, roles and passwords are those of the snapshot. Repeat any later change of them.")
+        else:
+            lines.append("Authentication is off, as in the snapshot, so every client with a certificate may do "
+                         "anything. Run `quoratectl user add root` and `quoratectl auth enable`.")
+        layout.journal.remove("restore")
+        return {"lines": lines}
+
+    def report(self, cluster: str, started: list[str]) -> dict[str, Any]:
+        """Waits for the hosts that this run has `started`, and returns the output of `quoratectl status`."""
+        target = self._cluster(cluster)
+        names = [member.name for member in self._layout.members_of(cluster) if member.host in started]
+
+        def obstacles() -> list[str]:
+            status = target.status()
+            if not status.has_quorum:
+                return [status.error, *(finding["message"] for finding in status.findings)]
+            return [f"{name} does not answer at its client URL." for name in names if not status.is_up(name)]
+        if left := wait_for(obstacles, self._patience):
+            raise Refusal(f"The cluster {cluster} does not serve. {' '.join(filter(None, left))}")
+        if self._layout.journal.read(f"cluster-{cluster}") is None:
+            self._layout.journal.write(f"cluster-{cluster}", {})
+        (self._layout.journal.folder / f"seed-{cluster}.db").unlink(missing_ok=True)
+        return {"changed": False, "lines": target.attempt("status").stdout.splitlines()}

@@ -1,0 +1,127 @@
+"""Decides what a run does on each machine, from the machines' facts and the clusters' status. It changes nothing.
+
+Every run compares anew, so a second run finds nothing to do, and a repeated one completes an interrupted one.
+There are two kinds of bad news. A refusal stops the run before it changes anything. A failure holds back only what it
+concerns, and fails the run at its end.
+"""
+from __future__ import annotations
+
+import contextlib
+import time
+from dataclasses import dataclass
+from typing import Any, Iterator, Mapping
+
+from .certificates import read_authorities
+from .cluster import Status
+from .host import Host
+from .layout import Layout, Service
+from .refusal import Refusal
+
+STATE, MEMBER_LIST = "ETCD_INITIAL_CLUSTER_STATE", "ETCD_INITIAL_CLUSTER"
+STANDBY_NAMES = [f"QUORATE_STANDBY_{name}" for name in ("OF", "TRUSTED_CA_FILE", "CERT_FILE", "KEY_FILE")]
+
+
+@dataclass
+class Request:
+    """What the operator has asked for on the command line."""
+
+    create: str = ""  # a cluster
+    replace: str = ""  # a member
+    snapshot: str = ""  # to restore
+    bump_revision: str = ""
+    consent: str = ""  # words, separated by commas
+
+
+class Plan:
+    def __init__(self, layout: Layout, inputs: Mapping[str, dict[str, Any]], statuses: dict[str, Status],
+                 request: Request) -> None:
+        """`inputs` is by host, and has an `error` in place of the facts if the machine could not be inspected."""
+        self.layout, self.statuses, self.request = layout, statuses, request
+        self.refusals: list[str] = []
+        self.failures: list[str] = []
+        self.turns: list[str] = []  # the hosts that join or restart, in order
+        self.clusters: list[str] = []  # that are expected to serve afterwards
+        self.founded: list[str] = []
+        self.seeds: list[dict[str, Any]] = []  # the snapshots that new standbys need
+        self.restore: dict[str, Any] = {}  # the journal's entry
+        # A run that is repeated within a second must not take the first one's folder for its own.
+        self.aside = time.strftime("old-%Y%m%dT%H%M%SZ-", time.gmtime()) + f"{time.time_ns() % 10**6:06}"
+
+        self.hosts: dict[Service, Host] = {}
+        self.unreachable: dict[Service, str] = {}
+        for service in layout.services:
+            given = inputs.get(service.host, {"error": "it is not part of this run"})
+            if given.get("error"):
+                self.unreachable[service] = given["error"]
+                continue
+            with self.about(service):
+                self.hosts[service] = Host(layout, service, given)
+        self.retired = {source for cluster in layout.clusters if self._is_promoted(cluster)
+                        for source in layout.sources_of(cluster)}
+
+    @contextlib.contextmanager
+    def about(self, service: Service) -> Iterator[None]:
+        """Collects a refusal, so that one run reports those of all machines."""
+        try:
+            yield
+        except Refusal as refusal:
+            self.refusals.append(f"{service.name}: {refusal}")
+
+    def hosts_of(self, cluster: str) -> list[Host]:
+        return [host for service, host in self.hosts.items() if service.cluster == cluster]
+
+    def require_consent(self, word: str, consequence: str) -> None:
+        if not self._has_consent(word):
+            words = ",".join(filter(None, [self.request.consent, word]))
+            self.refusals.append(f"{consequence} To agree, add -e quorate_consent={words}")
+
+    def _has_consent(self, word: str) -> bool:
+        return word in self.request.consent.split(",")
+
+    def _has_left_its_source(self, cluster: str) -> bool:
+        """A restore empties the standby's variables, since the restored data is no standby's."""
+        return cluster == self.layout.primary and any(
+            host.is_installed and host.machine.effective.get(STANDBY_NAMES[0]) == "" for host in self.hosts_of(cluster))
+
+    def _is_promoted(self, cluster: str) -> bool:
+        entry = self.layout.journal.read(f"cluster-{cluster}") or {}
+        return (self.statuses[cluster].standby_role == "primary" or self._has_left_its_source(cluster)
+                or bool(entry.get("is_promoted")))
+
+    def journal_entries(self) -> dict[str, dict[str, Any]]:
+        """What must be remembered even if all machines of a cluster are lost."""
+        return {f"cluster-{cluster}": {"is_promoted": self._is_promoted(cluster)} for cluster in self.founded}
+
+    def lasting_values(self, host: Host) -> dict[str, str | None]:
+        """The variables that the playbooks decide for a member."""
+        # A founder keeps its list: it derives the cluster's ID from it, by which the others notice a wiped member.
+        values = host.machine.effective if host.is_installed else host.from_setup
+        decided: dict[str, str | None] = {STATE: "existing", MEMBER_LIST: values.get(MEMBER_LIST)}
+        if self._has_left_its_source(host.service.cluster):
+            decided.update(dict.fromkeys(STANDBY_NAMES, ""))
+        return decided
+
+    def plan_files(self, hosts: list[Host], absent: list[Service]) -> None:
+        """A stage of a CA change needs all machines, so it waits for the `absent` ones."""
+        authorities = read_authorities(self.layout.folder)
+        deliveries = {}
+        for host in hosts:
+            with self.about(host.service):
+                deliveries[host] = host.compare_certificates(authorities)
+        has_stage = any(host.is_installed and (delivery.reissues or delivery.retire)
+                        for host, delivery in deliveries.items())
+        needs_consent = not self._has_consent("old-ca") and any(
+            delivery.has_skipped_stages for delivery in deliveries.values())
+        if has_stage and absent:
+            self.failures.append(f"This stage of the CA change waits for {names_of(absent)}. Repeat the run with "
+                                 "all machines, and take no further stage before that.")
+        elif needs_consent:
+            self.failures.append("Stages of the CA change were skipped, so the old CA is still trusted. Give every "
+                                 "client its new folder, and then repeat the run with -e quorate_consent=old-ca")
+        for host, delivery in deliveries.items():
+            with self.about(host.service):
+                host.plan_files(delivery, may_reissue=not absent, may_retire=not absent and not needs_consent)
+
+
+def names_of(services: list[Service]) -> str:
+    return ", ".join(service.name for service in services)

@@ -1,0 +1,75 @@
+"""Plans a run of restore.yml, which replaces the data of the primary cluster.
+
+The journal names the folder to which this restore moves old data. A machine that has that folder has only restored
+data left, so a repeated run leaves its data alone.
+"""
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+from typing import Any
+
+from .deploy import SNAPSHOT_ON_MACHINE
+from .plan import MEMBER_LIST, STANDBY_NAMES, STATE, Plan, names_of
+from .refusal import Refusal
+from .settings import RESTORE_NAMES
+
+
+def _identify(plan: Plan) -> dict[str, Any]:
+    """Returns the journal's entry for this restore: that of an interrupted run, or a new one."""
+    request = plan.request
+    if not re.fullmatch(r"\d{1,18}", request.bump_revision):
+        raise Refusal("Clients may have seen later revisions than the snapshot has. Add "
+                      "-e quorate_bump_revision=1000000000, so that those that watch or cache, such as Kubernetes, "
+                      "reload their data; or -e quorate_bump_revision=0 to use those revisions again.")
+    contents = hashlib.sha256()
+    try:
+        with open(request.snapshot, "rb") as file:
+            while part := file.read(1 << 20):
+                contents.update(part)
+    except OSError as error:
+        raise Refusal(f"Cannot read {request.snapshot}: {error.strerror}. Correct quorate_snapshot.") from error
+    identity = {"cluster": plan.layout.primary, "sha256": contents.hexdigest(), "bump": int(request.bump_revision),
+                "members": plan.layout.initial_cluster(plan.layout.primary)}
+    begun = plan.layout.journal.read("restore") or {}
+    aside = begun["aside"] if identity.items() <= begun.items() else plan.aside
+    return {**identity, "snapshot": os.path.abspath(request.snapshot), "aside": aside}
+
+
+def plan_restore(plan: Plan) -> None:
+    layout, cluster = plan.layout, plan.layout.primary
+    if cluster in plan.retired or plan.statuses.get(cluster) is None:
+        raise Refusal(f"{cluster} is no longer the primary. Run `quoratectl setup --primary=NAME` with the one that is.")
+    if plan.statuses[cluster].standby_role not in ("", "primary"):
+        raise Refusal(f"{cluster} is still a standby, which is never restored. Promote it, or make its source the "
+                      "primary again with `quoratectl setup --primary`.")
+    if absent := [member for member in layout.members_of(cluster) if member in plan.unreachable]:
+        raise Refusal(f"A restore needs all machines of {cluster}. Make {names_of(absent)} reachable, or give a lost "
+                      "member another machine with `quoratectl setup --revoke=NAME` and `quoratectl setup NAME=HOST`.")
+    plan.restore = entry = _identify(plan)
+    plan.require_consent(cluster, f"All members of {cluster} would stop, and their data would be moved aside. Writes "
+                         "that the snapshot lacks are then undone.")
+
+    decided: dict[str, str | None] = {STATE: "existing", MEMBER_LIST: entry["members"], **dict.fromkeys(RESTORE_NAMES)}
+    if cluster in layout.sources:
+        decided.update(dict.fromkeys(STANDBY_NAMES, ""))
+    first_start = {STATE: "new", "QUORATE_RESTORE_FROM": SNAPSHOT_ON_MACHINE}
+    if entry["bump"]:
+        first_start.update(QUORATE_BUMP_REVISION=str(entry["bump"]), QUORATE_MARK_COMPACTED="true")
+    hosts = plan.hosts_of(cluster)
+    for host in hosts:
+        steps = host.steps
+        with plan.about(host.service):
+            host.plan_installation(decided)
+        steps.action = "start"
+        if entry["aside"] in host.machine.old_data and host.machine.has_data:
+            steps.words.append("keep the restored data, and start")
+            continue
+        steps.stops_first, steps.aside = True, entry["aside"]
+        steps.snapshot, steps.first_start = entry["snapshot"], first_start
+        steps.words.append(f"rehearse, stop, move the data aside to {steps.aside}, and restore {steps.snapshot}")
+    plan.plan_files(hosts, absent=[])
+    for host in hosts:
+        host.steps.retire = []  # that stage needs the other machines too
+    plan.clusters.append(cluster)

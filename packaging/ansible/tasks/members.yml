@@ -1,0 +1,34 @@
+---
+# What happens on all members at once. None of it stops a member that serves in a cluster that is in use.
+- name: Stop and disable the source of a promoted standby
+  ansible.builtin.systemd:
+    name: quorate
+    state: stopped
+    enabled: false
+  when: quorate_steps.action == 'retire'
+
+- name: Remove what an interrupted first start has left
+  ansible.builtin.include_tasks: clean_up.yml
+  when: quorate_steps.has_leftovers
+
+- name: Update the services that need no restart
+  ansible.builtin.include_tasks: update.yml
+  when: quorate_steps.action == 'update'
+
+- name: Give a new standby a user, and save a snapshot of its source # noqa: run-once[task]
+  quorate_cluster:
+    step: save_seed
+    arguments: "{{ item }}"
+  loop: "{{ quorate_result.plan.seeds }}"
+  loop_control:
+    label: "{{ item.standby }}"
+  delegate_to: localhost
+  become: false
+  run_once: true
+
+- name: Start members
+  ansible.builtin.include_tasks: "{{ quorate_step }}.yml"
+  loop: [prepare, stop, start]
+  loop_control:
+    loop_var: quorate_step
+  when: quorate_steps.action == 'start' and not quorate_is_backup | bool

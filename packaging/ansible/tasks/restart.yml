@@ -1,0 +1,14 @@
+---
+# The turn of a running member.
+- name: Prepare
+  ansible.builtin.import_tasks: prepare.yml
+
+- name: Wait until the cluster can spare the member
+  quorate_cluster:
+    step: await_turn
+    arguments: {host: "{{ inventory_hostname }}"}
+  delegate_to: localhost
+  become: false
+
+- name: Restart
+  ansible.builtin.import_tasks: start.yml

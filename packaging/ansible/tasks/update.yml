@@ -1,0 +1,25 @@
+---
+# Installs the settings that prepare.yml has checked, or that the service already runs with.
+- name: Install plugins.toml
+  ansible.builtin.copy:
+    content: "{{ quorate_steps.plugins }}"
+    dest: "{{ quorate_steps.plugins_file }}"
+    group: quorate
+    mode: "0640"
+  when: quorate_steps.plugins | length > 0
+  diff: false
+  no_log: true
+
+- name: Write the settings
+  quorate_settings:
+    path: "/etc/default/{{ quorate_unit }}"
+    block: "{{ quorate_steps.block }}"
+    absorbed: "{{ quorate_steps.absorbed }}"
+  when: quorate_steps.writes_settings
+  no_log: true
+
+- name: Enable the service
+  ansible.builtin.systemd:
+    name: "{{ quorate_unit }}"
+    enabled: true
+    daemon_reload: true
