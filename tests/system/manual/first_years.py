@@ -7,57 +7,29 @@ import re
 import shutil
 import subprocess
 import sys
-import threading
 import time
 from pathlib import Path
 
-from deployment import TIMEOUT, Failed, wait_for
-from machines import Machine, Network
+from clients import ADMIN, APP, Writer, eventually
+from deployment import TIMEOUT, wait_for
+from machines import Machine, Network, installed_build, package_files
 from pages import block, join_settings, printed
 
-ADMIN, APP = (f"source quorate-cluster/{folder}/quoratectl.env\n" for folder in ("admin", "clients/app"))
 # Their cause is a busy test machine, or restarts within minutes that would lie months apart.
 EXCUSED_ALERTS = {"QuorateSlowWalSync", "QuorateSlowPeerLink", "QuorateFrequentElections"}
 
 
-def eventually(check):
-    deadline = time.monotonic() + TIMEOUT
-    while True:
-        try:
-            return check()
-        except (AssertionError, Failed):
-            if time.monotonic() > deadline:
-                raise
-            time.sleep(1)
-
-
-class Writer(threading.Thread):
-    """An application that connects anew for each write."""
-
-    def __init__(self, machine):
-        super().__init__(daemon=True)
-        self.machine, self.done = machine, threading.Event()
-        self.keys, self.failures, self.revision = [], [], 0
-
-    def run(self):
-        while not self.done.wait(0.3):
-            key = f"/app/log/{len(self.keys):06}"
-            try:
-                output = self.machine.sh(f"{APP} quoratectl put {key} v -w json --command-timeout=30s")
-                self.revision = json.loads(output)["header"]["revision"]
-                self.keys.append(key)
-            except Failed as failure:
-                self.failures.append(failure)
-
-
 class Operator:
-    def __init__(self, network):
-        self.network = network
-        self.desk, self.backup = (Machine(network, f"10.0.0.{i}") for i in (100, 5))
-        self.monitor = Machine(network, "10.0.0.101", has_package=False)
+    def __init__(self, network, build):
+        self.network, self.programs = network, installed_build(network, build)
+        self.desk, self.backup = (self.new_machine(f"10.0.0.{i}") for i in (100, 5))
+        self.monitor = Machine(network, "10.0.0.101", network.new_layer(), {})
         self.files = self.desk.home / "quorate-cluster"
         self.members = {}
         self.writer = Writer(self.desk)
+
+    def new_machine(self, address, has_dynamic_user=False):
+        return Machine(self.network, address, self.programs, package_files(has_dynamic_user))
 
     def admin(self, script):
         return self.desk.sh(ADMIN + script)
@@ -136,7 +108,7 @@ class Operator:
     def set_up(self):
         self.desk.sh(block("clusters.md", "quoratectl setup n1"))
         for i in (1, 2, 3):
-            self.members[f"n{i}"] = Machine(self.network, f"10.0.0.{i}", has_dynamic_user=i == 2)
+            self.members[f"n{i}"] = self.new_machine(f"10.0.0.{i}", has_dynamic_user=i == 2)
             self.on_member(f"n{i}", block("clusters.md", "install"))
         eventually(self.check_status)
         for machine in self.members.values():
@@ -169,8 +141,8 @@ class Operator:
     def change_cas(self):
         self.desk.sh("cp -r quorate-cluster/clients/app old-app")
         processes = [one.unit_property("InvocationID") for one in self.members.values()]
-        for stage in block("certificates.md", "quoratectl setup --change-ca").splitlines():
-            output = self.admin(stage)
+        for stage in ("trust", "issue", "retire"):
+            output = self.admin(block("certificates.md", f"quoratectl setup --change-ca={stage}"))
             checks = "set +e\n" + printed(output, "Check on") + "true"
             expected = 0 if "prints nothing" in output else 2
             assert self.members["n1"].sh(checks).count("Issuer") == 2 - expected
@@ -205,7 +177,7 @@ class Operator:
         self.install_certificates()
         process = subprocess.Popen(self.desk.command(ADMIN + replace), text=True, stdout=subprocess.PIPE,
                                    stderr=subprocess.PIPE)
-        self.members["n3"] = Machine(self.network, "10.0.0.9")
+        self.members["n3"] = self.new_machine("10.0.0.9")
         self.join("n3", join_settings(process))
         assert "complete" in "".join(process.communicate(timeout=TIMEOUT))
 
@@ -264,7 +236,7 @@ class Operator:
     def start_a_standby(self):
         output = self.admin("rm -f backup.db\n" + block("standby.md", "quoratectl setup"))
         for i in (1, 2, 3):
-            machine = self.members[f"s{i}"] = Machine(self.network, f"10.0.1.{i}")
+            machine = self.members[f"s{i}"] = self.new_machine(f"10.0.1.{i}")
             self.on_member(f"s{i}", printed(output, "There, run as root"))
             shutil.copy(self.desk.home / "backup.db", machine.home)
             machine.sh(printed(output, "Copy the snapshot") + printed(output, "Start it"))
@@ -281,8 +253,9 @@ class Operator:
         eventually(lambda: self.admin("quoratectl standby promote --dry-run"))
         self.admin("quoratectl standby promote")
         for name in ("n1", "n2", "n3"):
-            self.members.pop(name).sh("systemctl stop quorate")
-        self.append_lines(self.admin("quoratectl setup --revoke=n1,n2,n3"))
+            self.members.pop(name).sh(block("standby.md", "systemctl disable"))
+        self.admin(block("standby.md", "quoratectl snapshot save promotion"))
+        self.append_lines(self.admin(block("standby.md", "quoratectl setup --revoke")))
         self.install_certificates()
         self.restart_in_turn()
         self.check_refused("quorate-cluster/revoked/late.*", "CN=late. is revoked")
@@ -298,8 +271,9 @@ STAGES = [Operator.set_up, Operator.back_up, Operator.renew, Operator.revoke, Op
 
 
 def main():
-    network = Network(*(Path(word).resolve() for word in sys.argv[1:]))
-    operator = Operator(network)
+    build, folder, cgroup = (Path(word).resolve() for word in sys.argv[1:])
+    network = Network(folder, cgroup)
+    operator = Operator(network, build)
     try:
         for stage in STAGES:
             print(time.strftime("%T"), stage.__name__, flush=True)
