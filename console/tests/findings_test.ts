@@ -1,12 +1,14 @@
 // What needs attention: the cases that `quoratectl status` must also pass, and the read that the page makes.
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { it } from "node:test";
 
 import shared from "../../tests/tools/testdata/findings.json";
 import { findProblems } from "../src/cluster/findings";
 import { leaderOf, METRICS, toMember, type WireInspection, type WireMember, withRivals } from "../src/cluster/model";
 import { logIn, shows, withPage } from "./support/browser";
-import { withCluster } from "./support/cluster";
+import { temporaryFolder, withCluster } from "./support/cluster";
+import { QUORATECTL, run } from "./support/process";
 
 type Given = Omit<WireMember, "ID"> & { status?: object; metrics?: Record<string, number>; readError?: string };
 
@@ -41,6 +43,17 @@ export function findingsTests() {
       assert.deepEqual(found.sort(), [...findings].sort());
     });
   }
+
+  it("says that a cluster is a standby", (context) =>
+    withCluster({}, async ({ first: source }) => {
+      const folder = temporaryFolder();
+      context.after(() => rmSync(folder, { recursive: true }));
+      assert.equal((await run(QUORATECTL, `--endpoints=${source.url}`, "snapshot", "save", `${folder}/seed.db`)).code, 0);
+      const flags = ["--enable-console", `--restore-from=${folder}/seed.db`, `--standby-of=${source.url}`];
+      await withCluster({ flags }, ({ first }) =>
+        withPage(`${first.url}/console/`, (page) => shows(page, /is a standby\. Role: following\. Lag: 0 revisions/)),
+      );
+    }));
 
   it("reports a read that hangs, and does not take a denial for a success", () =>
     withCluster({}, ({ first }) =>

@@ -42,8 +42,12 @@
   vars_files: [vars.yml]
   module_defaults: *cluster
   tasks:
-    - name: Take the member's turn
-      ansible.builtin.include_tasks: "tasks/{{ quorate_steps.action }}.yml"
+    - name: Add the member
+      ansible.builtin.include_tasks: tasks/join.yml
+      when: quorate_steps.action == 'join'
+    - name: Restart the member
+      ansible.builtin.include_tasks: tasks/restart.yml
+      when: quorate_steps.action == 'restart'
 
 - name: Start the backup service, and report
   hosts: quorate

@@ -32,19 +32,8 @@
           ansible.builtin.include_tasks: tasks/files.yml
           vars:
             quorate_batch: "{{ quorate_steps.trust + quorate_steps.files }}"
-        - name: Rehearse on every machine
-          ansible.builtin.import_tasks: tasks/prepare.yml
-        - name: Record the restore, so that a repeated run completes it
-          quorate_cluster:
-            step: begin_restore
-            arguments: {entry: "{{ quorate_result.plan.restore }}"}
-          delegate_to: localhost
-          become: false
-          throttle: 1
-        - name: Stop every member
-          ansible.builtin.import_tasks: tasks/stop.yml
-        - name: Start from the snapshot
-          ansible.builtin.import_tasks: tasks/start.yml
+        - name: Rehearse, stop, and start from the snapshot
+          ansible.builtin.include_tasks: tasks/launch.yml
 
     - name: Report
       ansible.builtin.import_tasks: tasks/report.yml

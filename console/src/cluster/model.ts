@@ -38,6 +38,8 @@ export const METRICS = [
   "quorate_plugin_info",
   "quorate_preferred_leader_wait_seconds",
   "quorate_quota_used_bytes",
+  "quorate_standby_lag_",
+  "quorate_standby_role",
   "quorate_tls_",
   "quorate_watch_lag_seconds",
 ];

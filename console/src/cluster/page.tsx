@@ -17,7 +17,7 @@ import { Await, Notice } from "../ui/states";
 import { LiveChart, type Series } from "./chart";
 import { Diagram } from "./diagram";
 import { findProblems, MAX_LAG, QUOTA_WARNING } from "./findings";
-import { total } from "./metrics";
+import { named, total } from "./metrics";
 import { bestReport, type Cluster, labelOf, lagOf, type Member, priorityOf, reportsOf, roleOf } from "./model";
 import { monitor } from "./monitor";
 import { Plugins } from "./plugins";
@@ -53,6 +53,20 @@ function Findings({ cluster }: { cluster: Cluster }) {
         </Notice>
       ))}
     </div>
+  );
+}
+
+/** A promoted standby works like any other cluster. Only gRPC clients can ask a member for the source's URLs. */
+function Standby({ cluster }: { cluster: Cluster }) {
+  const metrics = bestReport(cluster)?.metrics ?? [];
+  const role = named(metrics, "quorate_standby_role").find(({ value }) => value > 0)?.labels.role;
+  if (role === undefined || role === "primary") return null;
+  return (
+    <Notice tone="info">
+      <strong>This cluster is a standby.</strong> Role: {role}. Lag:{" "}
+      {formatCount(total(metrics, "quorate_standby_lag_revisions"))} revisions,{" "}
+      {Math.floor(total(metrics, "quorate_standby_lag_seconds"))} s. <code>quoratectl status</code> names its source.
+    </Notice>
   );
 }
 
@@ -149,6 +163,7 @@ export function ClusterPage() {
         {(known) => (
           <div className={`stack ${error ? "stale" : ""}`}>
             {!error && <Findings cluster={known} />}
+            <Standby cluster={known} />
             <Summary cluster={known} />
             <Members cluster={known} />
             <div className="charts">

@@ -72,7 +72,9 @@ def inspect_folder(folder: Path, machine: Machine) -> None:
 def inspect_data(machine: Machine) -> None:
     values = {**machine.unit_values, **machine.effective}
     data = Path(values.get("ETCD_DATA_DIR") or DEFAULT_DATA_DIR)
-    files = [*data.glob("member/**/*"), *(Path(values["ETCD_WAL_DIR"]).glob("*.wal") if values.get("ETCD_WAL_DIR") else [])]
+    files = list(data.glob("member/**/*"))
+    if values.get("ETCD_WAL_DIR"):
+        files += Path(values["ETCD_WAL_DIR"]).glob("*.wal")
     # A refused start leaves only folders and empty locks.
     machine.has_data = any(path.name != "lock" and not path.is_dir() for path in files)
     machine.old_data = [path.name for path in data.glob("old-*")]

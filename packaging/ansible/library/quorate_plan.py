@@ -20,7 +20,8 @@ def make_plan(parameters: dict[str, Any], is_check: bool) -> dict[str, Any]:
     with ThreadPoolExecutor() as pool:
         statuses = pool.map(lambda name: Cluster(layout, name, parameters["program"]).status(), layout.clusters)
     request = Request(**{name: str(value) for name, value in parameters["request"].items()})
-    plan = Plan(layout, {one["host"]: one for one in parameters["inputs"]}, dict(zip(layout.clusters, statuses)), request)
+    inputs = {one["host"]: one for one in parameters["inputs"]}
+    plan = Plan(layout, inputs, dict(zip(layout.clusters, statuses)), request)
     (plan_restore if request.snapshot else plan_deployment)(plan)
     if not is_check:
         for name, entry in plan.journal_entries().items():

@@ -1,4 +1,4 @@
-"""Replaces the playbooks' `block` in the environment file at `path`, and drops the `absorbed` variables' other lines."""
+"""Replaces the playbooks' `block` in the environment file at `path`, and drops other lines of the `absorbed`."""
 from __future__ import annotations
 
 import os

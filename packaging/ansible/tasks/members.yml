@@ -26,9 +26,6 @@
   become: false
   run_once: true
 
-- name: Start members
-  ansible.builtin.include_tasks: "{{ quorate_step }}.yml"
-  loop: [prepare, stop, start]
-  loop_control:
-    loop_var: quorate_step
+- name: Start the members that are down
+  ansible.builtin.include_tasks: launch.yml
   when: quorate_steps.action == 'start' and not quorate_is_backup | bool

@@ -24,10 +24,10 @@
 - name: Unpack the tarball # noqa: command-instead-of-module
   ansible.builtin.command: >-
     tar --extract --gzip --file=/var/cache/quorate/package.tarball --directory=/usr/local --strip-components=1
-    --no-same-owner --keep-directory-symlink --no-overwrite-dir --wildcards --no-wildcards-match-slash {{ item }}
+    --no-same-owner --keep-directory-symlink --wildcards --no-wildcards-match-slash {{ item }}
   loop:
     - "--skip-old-files */etc"
-    - "--exclude=*/bin/quorate */bin */include */lib */share"
+    - "--no-overwrite-dir --exclude=*/bin/quorate */bin */include */lib */share"
     - "*/bin/quorate"
   when: quorate_steps.package_kind == 'tarball'
   changed_when: true

@@ -12,6 +12,9 @@ foreach(clock late_clock hasty_clock)
   target_compile_options(${clock} PRIVATE -fno-sanitize=all)
 endforeach()
 add_dependencies(test_manual auth-freeze late_clock hasty_clock auth-file auth-planted storage-faulty quorate-bench)
+# Debian's Python has the library cryptography, which comes with ansible-core.
+quorate_add_test_job(manual.playbook_plan 300 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/playbook_plan_test.py
+  ${PROJECT_BINARY_DIR})
 foreach(name slips safeguards setup vendor spiffe paper)
   quorate_add_test_job(manual.${name} 600 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${PROJECT_BINARY_DIR})
 endforeach()

@@ -35,11 +35,13 @@ class Site:
             "group": ETC["group"] + "nogroup:x:65534:\n", "login.defs": "",
             "dpkg-status": run("dpkg-query", "--status"), "systemd/system/sshd.service": SSHD,
             "ssh/host_key": key.read_text(), "ssh/authorized_keys": public, "ssh/ssh_known_hosts": f"10.0.* {public}",
-            "ssh/ssh_config": "IdentityFile /etc/ssh/host_key\n",
+            "ssh/ssh_config": "IdentityFile /etc/ssh/host_key\n"
+                              "KexAlgorithms curve25519-sha256\nCiphers aes128-gcm@openssh.com\n",
             "ssh/sshd_config": "HostKey /etc/ssh/host_key\nAuthorizedKeysFile /etc/ssh/authorized_keys\n"
                                "Subsystem sftp /usr/lib/openssh/sftp-server\n",
             "ansible/ansible.cfg": "[defaults]\ninterpreter_python = /usr/bin/python3\ntimeout = 3\n"
-                                   "display_skipped_hosts = false\n"}
+                                   "display_skipped_hosts = false\n[ssh_connection]\n"
+                                   "ssh_args = -o ControlMaster=auto -o ControlPersist=60s -o ServerAliveInterval=5\n"}
         self.machines = {}  # by address
         self.desk = self.add_machine("10.0.0.100")
         for folder in ("old", "new", "ansible"):

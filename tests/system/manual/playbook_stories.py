@@ -50,8 +50,8 @@ class FirstYears(Story):
     """n2 has the tarball, and n3 its log on another disk. The backup service has a machine of its own."""
 
     STEPS = ["create", "upgrade", "back_up", "renew_and_revoke", "change_cas", "change_a_setting", "refuse_settings",
-             "cure_a_stopped_member", "miss_a_machine", "skip_a_stage", "replace", "add_a_standby", "promote", "go_back",
-             "force_a_promotion", "restore"]
+             "cure_a_stopped_member", "miss_a_machine", "skip_a_stage", "replace", "add_a_standby", "promote",
+             "go_back", "force_a_promotion", "restore"]
 
     def choose(self, release):
         self.site.set_variables(quorate_package=self.site.package(release, ".deb"))
@@ -102,7 +102,7 @@ class FirstYears(Story):
 
     def renew_and_revoke(self):
         site, before = self.site, processes(self.members) + processes([self.backup], "quorate-backup")
-        site.admin(block("clusters.md", "quoratectl setup --client").replace(" app", " former").replace("=app", "=former"))
+        site.admin(re.sub(r"(?<!/)app", "former", block("clusters.md", "quoratectl setup --client")))
         site.desk.sh("cp -a quorate-cluster stale")
         site.admin("quoratectl setup --renew-all; quoratectl setup --revoke=former")
         site.play(DEPLOY + " --diff -v")
@@ -127,7 +127,7 @@ class FirstYears(Story):
         self.settings = {"ETCD_SNAPSHOT_COUNT": 5000}
         site.set_variables(quorate_settings=self.settings, quorate_plugins='[storage]\nplugin = "storage-rocksdb"\n'
                                                                            'options = {block_cache = "16MiB"}\n')
-        site.interrupt(lambda: any("ETCD_SNAPSHOT_COUNT" in (one.root / SETTINGS[1:]).read_text() for one in self.members))
+        site.interrupt(lambda: any("SNAPSHOT_COUNT" in (one.root / SETTINGS[1:]).read_text() for one in self.members))
         site.play()
         assert all("ETCD_SNAPSHOT_COUNT=5000" in running_with(one) for one in self.members)
         assert "ETCD_MAX_TXN_OPS=256" in running_with(self.members[0])
@@ -199,7 +199,8 @@ class FirstYears(Story):
         self.standby = [site.add_machine(f"10.0.1.{i}") for i in (1, 2, 3)]
         output = site.play(page("quoratectl setup --standby=dr"))
         assert re.search(r"is a standby of https://10.0.0.1.* Role: following", output), output
-        assert not any(one.sh("ls /var/backups") for one in self.standby) and not list(site.files.glob("playbooks/*.db"))
+        assert not any(one.sh("ls /var/backups") for one in self.standby)
+        assert not list(site.files.glob("playbooks/*.db"))
 
     def promote(self):
         site = self.site
@@ -297,7 +298,8 @@ class ByHand(Story):
 
     def cure_no_space(self):
         site = self.site
-        site.admin("while head -c 500000 /dev/zero | quoratectl put big; do :; done; quoratectl alarm list | grep NOSPACE")
+        site.admin("while head -c 500000 /dev/zero | quoratectl put big; do :; done")
+        assert "NOSPACE" in site.admin("quoratectl alarm list")
         for machine in self.members:
             machine.sh(f"sed -i /^ETCD_QUOTA/d {SETTINGS}")
         site.set_variables(quorate_settings={"ETCD_QUOTA_BACKEND_BYTES": "1GiB"})
@@ -309,8 +311,9 @@ class ByHand(Story):
         for number, machine in enumerate(self.members, 1):
             site.desk.sh(f"""cd quorate-cluster; mkdir -p ../expired
                 for pair in server:ca peer:peer-ca; do
-                  openssl x509 -in members/n{number}/${{pair%:*}}.crt -CA ca/${{pair#*:}}.crt -CAkey ca/${{pair#*:}}.key \\
-                    -days -1 -out ../expired/${{pair%:*}}.crt
+                  file=${{pair%:*}} ca=ca/${{pair#*:}} own=members/n{number}/${{pair%:*}}
+                  openssl x509 -x509toreq -in $own.crt -key $own.key -copy_extensions copyall |
+                    openssl x509 -req -copy_extensions copyall -CA $ca.crt -CAkey $ca.key -days -1 >../expired/$file.crt
                 done""")
             machine.receive(site.desk.home / "expired")
             machine.sh("install -m 640 -g quorate -t /etc/quorate/member *.crt; systemctl restart --no-block quorate")

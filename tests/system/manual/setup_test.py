@@ -187,6 +187,31 @@ class Files(ShellTest):
         self.assertIn("ETCD_INITIAL_CLUSTER=s=https://h2:2380\n", settings)
         self.assertNotRegex(settings, r"QUORATE_STANDBY_\w+=.")
 
+    def test_a_former_primary_is_not_made_a_standby_under_its_old_name(self):
+        self.sh("quoratectl setup a=h1 b=h2; quoratectl setup --standby=dr s=h3; quoratectl setup --primary=dr")
+        before = self.contents()
+        self.fails("quoratectl setup --standby=main a=h1 b=h2", "former primary.*`setup --revoke=a,b`.*--standby=main2")
+        self.assertEqual(self.contents(), before)
+        self.sh("quoratectl setup --revoke=a,b; quoratectl setup --standby=main2 a=h1 b=h2")
+        self.assertIn("QUORATE_STANDBY_OF=https://h3:2379\n", self.text("members/a/quorate.env"))
+
+    def test_the_steps_of_a_promotion_save_a_snapshot_and_retire_the_source(self):
+        self.sh("quoratectl setup n1=h1 n2=h2 n3=h3; quoratectl setup --standby=dr s=h4")
+        output = self.sh("quoratectl setup --primary=dr")
+        for heading, step in {"After the promotion": "quoratectl snapshot save promotion", "Then run": "systemctl dis",
+                              "Once all": "quoratectl setup --revoke"}.items():
+            self.assertEqual(printed(output, heading).strip(), block("standby.md", step))
+        self.assertRegex(printed(output, "QuorateQuorumLost"), "silence.* job=quorate-etcd\n")
+        self.assertIn("*.json", self.sh(printed(output, "Once all")))
+        self.assertEqual(json.loads(self.text("prometheus/quorate-etcd.json")), [{"targets": []}])
+
+    def test_issue_lists_the_clients_that_retire_would_lock_out(self):
+        self.sh("quoratectl setup a=h --client=app --backup=h")
+        self.sh(block("certificates.md", "quoratectl setup --change-ca"))  # the first stage alone
+        output = self.sh("quoratectl setup --change-ca=issue")
+        self.assertEqual(printed(output, "Deliver these folders.*before --change-ca=retire").split(),
+                         ["quorate-cluster/admin", "quorate-cluster/clients/app"])
+
     def test_further_names_reach_later_members(self):
         def covered(host):
             return [self.verifies("ca/ca.crt", f"members/{m}/server.crt", "-verify_hostname " + host) for m in "ab"]
@@ -291,6 +316,10 @@ class SecuredCluster(ShellTest):
             [target] = json.loads((self.files / f"prometheus/{job}.json").read_text())[0]["targets"]
             self.assertIn("etcd_server_has_leader 1", self.sh(f"curl -s --noproxy '*' {target}/metrics"))
         self.fails("cd quorate-cluster/members; openssl verify -CAfile n1/peer-ca.crt s1/peer.crt", "issuer")
+        self.assertNotIn("standby", self.sh(admin + "quoratectl status; quoratectl status -w json"))
+        status = f"{admin} ETCDCTL_ENDPOINTS=https://127.0.1.1:{port} quoratectl status"
+        self.assertIn(f"is a standby of https://127.0.0.1:{port}. Role: following. Lag: 0 revisions", self.sh(status))
+        self.assertEqual(json.loads(self.sh(status + " -w json"))["standby"]["role"], "following")
         self.sh(f"quoratectl setup --primary=dr; {admin} quoratectl standby promote --ignore-clients")
         source.lose()
         self.sh(app + "quoratectl put /app/a 1")
@@ -411,6 +440,16 @@ class PlainCluster(ShellTest):
         self.assertEqual(self.ids(n1), before)
         n2.lose()
         self.fails("ETCDCTL_COMMAND_TIMEOUT=1s quoratectl member replace n2", "no quorum")
+
+    def test_replace_can_end_before_the_learner_starts(self):
+        n1, _, n3 = self.start(3)
+        n3.lose()
+        n3.move_away()
+        first, again = (self.sh("quoratectl member replace n3 --no-wait") for _ in range(2))
+        self.assertEqual(printed(first, "Once it runs"), printed(again, "Once it runs"))
+        self.join(n3, first)
+        self.sh(printed(first, "Once it runs"))
+        self.assertEqual([one.get("isLearner") for one in n1.call("cluster/member/list")["members"]], [None] * 3)
 
     def test_replace_goes_on_after_an_interruption_at_each_step(self):
         n1, _, _ = self.start(3)

@@ -7,7 +7,9 @@ has taken several stages of `setup --change-ca` at once. A CA that someone else 
 from __future__ import annotations
 
 import re
+import time
 from dataclasses import dataclass, field
+from datetime import timezone
 from pathlib import Path
 from typing import Any
 
@@ -59,8 +61,12 @@ def _revoked(text: str) -> set[tuple[Any, int]]:
     return found
 
 
-def _issued_at(certificate: Any) -> Any:
-    return getattr(certificate, "not_valid_before_utc", None) or certificate.not_valid_before
+def _validity(certificate: Any) -> list[float]:
+    """The beginning and the end, in Unix time."""
+    # Newer versions of the library warn of the attributes without a time zone.
+    suffix = "_utc" if hasattr(certificate, "not_valid_before_utc") else ""
+    return [getattr(certificate, name + suffix).replace(tzinfo=timezone.utc).timestamp()
+            for name in ("not_valid_before", "not_valid_after")]
 
 
 def read_authorities(folder: Path) -> set[Any]:
@@ -109,7 +115,8 @@ class Comparison:
         if present != wanted and present.issuer not in self._authorities:
             raise Refusal(f"Its {name} is from a CA that this folder does not have. If that is intended, copy it and "
                           f"its key into the member's folder. Otherwise: {_IS_STALE}")
-        if _issued_at(present) > _issued_at(wanted):
+        begin, end = _validity(present)
+        if _validity(wanted)[0] < begin <= time.time() < end:
             raise Refusal(f"Its {name} is newer than the folder's. {_IS_STALE}")
         files = [file for file in (name.replace(".crt", ".key"), name) if self._differs(file)]
         (self._delivery.renewals if present.issuer == wanted.issuer else self._delivery.reissues).extend(files)

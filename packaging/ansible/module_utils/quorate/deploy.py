@@ -22,7 +22,7 @@ def plan_deployment(plan: Plan) -> None:
                              f"setup --revoke={request.replace}` and `quoratectl setup {request.replace}=HOST`.")
     if layout.primary in plan.retired:
         plan.failures.append(f"A standby has taken over from {layout.primary}. Run `quoratectl setup --primary=NAME` "
-                             "with that standby's name.")
+                             "with that standby's name, or revoke its members if that was a drill.")
     if plan.refusals:
         return
 
@@ -101,6 +101,9 @@ class ClusterPlanner:
                 or (source is not None and source not in self._layout.clusters))
 
     def _retire(self) -> None:
+        # The promotion may have been a drill. Clients use this cluster until the operator chooses another primary.
+        if self._name == self._layout.primary:
+            return
         for host in self._hosts:
             if host.is_installed and (host.machine.is_enabled or host.machine.state not in ("inactive", "failed")):
                 host.steps.action = "retire"
@@ -188,17 +191,18 @@ class ClusterPlanner:
         begun = self._layout.journal.read(f"join-{member.name}")
         listed, namesake = self._status.at_url_of(member), self._status.named(member.name)
         is_voter = namesake is not None and namesake["role"] != "learner" and bool(namesake["clientURLs"])
+        is_up = self._status.is_up(member.name)
         is_new = not is_voter and not (listed and listed["clientURLs"])
 
-        if is_replaced and self._status.is_up(member.name) and not begun:
+        if is_replaced and is_up and not begun:
             plan.refusals.append(f"{member.name} is up, so it is not replaced. To replace it anyway, stop it first.")
             return False
-        if is_replaced and not self._status.is_up(member.name):
+        if is_replaced and not is_up:
             plan.require_consent(member.name, f"{member.name} would be removed from the cluster, and any data on its "
                                  "machine moved aside.")
             # Once the old member is gone, the machine's data may be the new member's.
             steps.aside = begun["aside"] if begun and begun["aside"] and not is_voter else plan.aside
-        elif begun and listed and not is_new and host.has_own_data and (not is_voter or self._status.is_up(member.name)):
+        elif begun and listed and not is_new and host.has_own_data and (is_up or not is_voter):
             pass  # only its promotion is left
         elif not is_new or (host.has_own_data and not (begun and begun["aside"] in ("", *host.machine.old_data))):
             return False

@@ -40,7 +40,7 @@ def _identify(plan: Plan) -> dict[str, Any]:
 def plan_restore(plan: Plan) -> None:
     layout, cluster = plan.layout, plan.layout.primary
     if cluster in plan.retired or plan.statuses.get(cluster) is None:
-        raise Refusal(f"{cluster} is no longer the primary. Run `quoratectl setup --primary=NAME` with the one that is.")
+        raise Refusal(f"{cluster} is no longer the primary. Run `quoratectl setup --primary=NAME` with the new one.")
     if plan.statuses[cluster].standby_role not in ("", "primary"):
         raise Refusal(f"{cluster} is still a standby, which is never restored. Promote it, or make its source the "
                       "primary again with `quoratectl setup --primary`.")

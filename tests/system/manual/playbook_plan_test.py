@@ -1,0 +1,205 @@
+"""The playbooks' decisions, for a real folder from `quoratectl setup` and described machines.
+
+scripts/soak.d/49-playbooks runs the playbooks themselves.
+
+usage: playbook_plan_test.py BUILD_FOLDER [TEST...]
+"""
+import dataclasses
+import json
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+PLAYBOOKS = Path(__file__).resolve().parents[3] / "packaging/ansible"
+sys.path.append(str(PLAYBOOKS / "module_utils"))
+from quorate.cluster import Status  # noqa: E402
+from quorate.deploy import plan_deployment  # noqa: E402
+from quorate.env_file import EnvFile, format_lines  # noqa: E402
+from quorate.layout import Layout  # noqa: E402
+from quorate.machine import Machine, digest  # noqa: E402
+from quorate.plan import Plan, Request  # noqa: E402
+from quorate.refusal import Refusal  # noqa: E402
+from quorate.restore import plan_restore  # noqa: E402
+
+BUILD = Path(sys.argv.pop(1)).resolve()
+
+
+class EnvironmentFiles(unittest.TestCase):
+    def test_a_file_is_read_as_by_systemd(self):
+        text = '# A=0\r\n A = 1 \r\nB="x \\"y\\" \\n"\nC=\'two\nlines\'\nD=a\\\nb\n;E=1\nexport F=1\nA=2'
+        self.assertEqual(EnvFile(text).effective, {"A": "2", "B": 'x "y" \\n', "C": "two\nlines", "D": "ab"})
+
+    def test_a_value_stays_text(self):
+        values = {"A": "$(id) `id` \"'\\ #", "B": ""}
+        self.assertEqual(EnvFile(format_lines(values)).effective, values)
+        shell = subprocess.check_output(["sh", "-c", format_lines(values) + 'printf %s "$A"'], text=True)
+        self.assertEqual(shell, values["A"])
+
+    def test_the_lines_of_an_edited_block_are_the_operators(self):
+        text = EnvFile("# ours\nA=1\nB=1\n").with_block({"B": "2", "ETCD_INITIAL_CLUSTER_STATE": "new"}, ["B"])
+        self.assertEqual(EnvFile(text.replace("new", "existing")).own_values, {"A": "1"})
+        self.assertEqual(EnvFile(text.replace("B=2", "B=3")).own_values["B"], "3")
+        self.assertEqual(EnvFile(text).with_block(EnvFile(text).block, []), text)
+
+
+class Plans(unittest.TestCase):
+    """It begins with a cluster of three that was installed by hand, and is led by n1."""
+
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory())) / "cluster"
+        self.setup("n1=h1", "n2=h2", "n3=h3")
+        self.variables = {"package": "", "settings": {}, "host_settings": {}, "plugins": ""}
+        self.machines = {name: self.installed(name) for name in ("n1", "n2", "n3")}
+        self.statuses = {"main": self.healthy("main")}
+
+    def setup(self, *words):
+        subprocess.run([BUILD / "bin/quoratectl", "setup", f"--dir={self.folder}", *words], check=True,
+                       stdout=subprocess.DEVNULL)
+        inventory = json.loads((self.folder / "inventory/hosts.yml").read_text().split("\n", 1)[1])
+        self.layout = Layout(str(self.folder), inventory["quorate"]["vars"]["quorate_layout"])
+
+    def installed(self, name, more_lines=""):
+        files = {path.name: path.read_bytes() for path in (self.folder / "members" / name).iterdir()}
+        values = EnvFile(files.pop("quorate.env").decode() + more_lines).effective
+        unit = {"ETCD_DATA_DIR": "/var/lib/quorate"}
+        return Machine(version="0.8.0", package_kind="deb", has_group=True, state="active", is_enabled=True,
+                       unit_values=unit, running_values={**unit, **values}, own_values=values, effective=dict(values),
+                       digests={file: digest(content) for file, content in files.items()}, has_data=True,
+                       public_texts={file: content.decode() for file, content in files.items() if ".cr" in file})
+
+    def healthy(self, cluster, role=""):
+        return Status([{"id": one.name, "name": one.name, "state": "up", "role": "follower" if i else "leader",
+                        "peerURLs": [one.peer_url], "clientURLs": [one.client_url]}
+                       for i, one in enumerate(self.layout.members_of(cluster))], standby_role=role)
+
+    def plan(self, planner=plan_deployment, **request):
+        inputs = {name: {**self.variables, "facts": dataclasses.asdict(machine)}
+                  for name, machine in self.machines.items()}
+        statuses = {name: self.statuses.get(name, Status()) for name in self.layout.clusters}
+        plan = Plan(self.layout, inputs, statuses, Request(**request))
+        planner(plan)
+        plan.steps = {service.name: host.steps for service, host in plan.hosts.items()}
+        plan.actions = [steps.action for steps in plan.steps.values()]
+        return plan
+
+    def refuses(self, pattern, **request):
+        self.assertRegex(" ".join(self.plan(**request).refusals), pattern)
+
+    def test_setup_keeps_the_operators_variables_and_names_every_host(self):
+        (self.folder / "inventory/variables.yml").write_text("all: {}\n")
+        self.setup("a:1=h4", "localhost=h5", "--backup=h1")
+        self.assertEqual((self.folder / "inventory/variables.yml").read_text(), "all: {}\n")
+        self.assertEqual([one.host for one in self.layout.services][3:], ["_a%1", "_localhost", "quorate-backup"])
+
+    def test_a_takeover_restarts_nothing_and_keeps_edits(self):
+        self.machines["n2"] = self.installed("n2", "ETCD_QUOTA_BACKEND_BYTES=9GiB\nETCD_MAX_TXN_OPS=256\n")
+        plan = self.plan()
+        self.assertEqual((plan.refusals, plan.failures, plan.actions), ([], [], ["update"] * 3))
+        steps = plan.steps["n2"]
+        self.assertTrue(steps.ends_founding)
+        self.assertFalse({"ETCD_QUOTA_BACKEND_BYTES", "ETCD_MAX_TXN_OPS"} & {*steps.block, *steps.absorbed})
+
+    def test_an_edit_that_disagrees_is_refused_without_its_secret(self):
+        self.machines["n2"] = self.installed("n2", "ETCD_CLIENT_CERT_AUTH=false\nETCD_ROOT_PASSWORD=one\n")
+        self.variables["settings"] = {"ETCD_ROOT_PASSWORD": "two"}
+        self.refuses(r"AUTH=false, but .*AUTH=true.*PASSWORD=\(hidden\), but .*PASSWORD=\(hidden\)")
+        self.machines["n2"] = self.installed("n2")
+        del self.machines["n2"].own_values["ETCD_AUTO_COMPACTION_RETENTION"]
+        self.refuses("lacks ETCD_AUTO_COMPACTION_RETENTION=1h")
+
+    def test_a_file_that_was_edited_in_both_places_is_refused(self):
+        self.machines["n1"].has_limits, self.machines["n1"].digests["limits.toml"] = True, "edited"
+        self.assertEqual(self.plan().steps["n1"].files, [])
+        (self.folder / "members/n1/limits.toml").write_text("[[limit]]\n")
+        self.refuses("limits.toml was edited on the machine")
+
+    def test_the_leader_restarts_last_and_nobody_beside_a_missing_machine(self):
+        self.variables["settings"] = {"ETCD_MAX_TXN_OPS": 256}
+        self.assertEqual(self.plan().turns, ["n2", "n3", "n1"])
+        del self.machines["n3"]
+        self.machines["n2"].state = "failed"
+        self.setup("--renew-all")
+        plan = self.plan()
+        self.assertEqual((plan.turns, plan.actions), ([], ["", "start"]))
+        self.assertEqual([file["name"] for file in plan.steps["n1"].files], ["peer.crt", "server.crt"])
+        self.assertRegex(plan.failures[0], "n1 must restart, which waits for n3")
+
+    def test_two_voters_restart_only_with_consent(self):
+        self.setup("--revoke=n3")
+        self.variables["settings"] = {"ETCD_MAX_TXN_OPS": 256}
+        self.refuses("quorate_consent=downtime")
+        self.assertEqual(self.plan(consent="downtime").refusals, [])
+
+    def test_findings_judge_a_restart(self):
+        for kind, member, message, forbids in [("alarm", None, "NOSPACE", False), ("alarm", None, "CORRUPT", True),
+                                               ("tls-file", "n1", "", True), ("peer-ca", "n2", "", True),
+                                               ("unreachable", "n1", "", False), ("lag", "n2", "", True),
+                                               ("no-leader", None, "", True), ("versions", None, "", False)]:
+            self.statuses["main"].findings = [{"kind": kind, "member": member, "message": message}]
+            self.assertEqual(bool(self.statuses["main"].obstacles_to_restart("n1")), forbids, (kind, message))
+
+    def test_empty_founders_start_only_for_a_cluster_that_has_never_served(self):
+        self.statuses = {}
+        for name in ("n2", "n3"):
+            self.machines[name].has_data = False
+        plan = self.plan(create="main")
+        self.assertEqual(plan.actions[1:], ["", ""])
+        self.assertRegex(plan.failures[0], "recover from n1")
+        self.machines["n1"].awaits_first_start = True
+        self.assertEqual(self.plan(create="main").steps["n2"].first_start, {"ETCD_INITIAL_CLUSTER_STATE": "new"})
+        self.assertEqual(self.plan().actions, [""] * 3)
+        for name, entry in plan.journal_entries().items():
+            self.layout.journal.write(name, entry)
+        self.machines["n1"].has_data = False
+        self.assertEqual(self.plan(create="main").actions, [""] * 3)
+
+    def test_skipped_stages_keep_the_old_ca_until_consent(self):
+        for stage in ("trust", "issue", "retire"):
+            self.setup(f"--change-ca={stage}")
+        steps = self.plan().steps["n1"]
+        self.assertEqual([file["content"].count("BEGIN") for file in steps.trust], [2, 2])
+        self.assertEqual((len(steps.files), steps.retire), (2, []))
+        self.machines = {name: self.installed(name) for name in self.machines}
+        self.machines["n1"].public_texts.update({file["name"]: file["content"] for file in steps.trust})
+        self.assertEqual(self.plan().steps["n1"].retire, [])
+        self.assertEqual(self.plan(consent="old-ca").steps["n1"].retire[0]["content"],
+                         (self.folder / "members/n1/ca.crt").read_text())
+
+    def test_a_list_that_drops_a_revocation_is_refused(self):
+        old = (self.folder / "members/n1/revoked.crl").read_text()
+        self.setup("--client=app")
+        self.setup("--revoke=app")
+        self.machines["n1"] = self.installed("n1")
+        (self.folder / "members/n1/revoked.crl").write_text(old)
+        self.refuses("n1: .*revokes a certificate.*old copy")
+
+    def test_a_source_is_retired_by_the_promotion_and_not_by_the_choice_of_a_primary(self):
+        self.setup("--standby=dr", "s1=h4")
+        self.setup("--primary=dr")
+        self.machines["s1"] = self.installed("s1")
+        self.statuses["dr"] = self.healthy("dr", "following")
+        self.assertNotIn("retire", self.plan().actions)
+        self.assertRaisesRegex(Refusal, "still a standby", self.plan, plan_restore)
+        self.statuses["dr"].standby_role = "primary"
+        del self.machines["n3"]
+        plan = self.plan()
+        self.assertEqual((plan.actions[:2], plan.failures), (["retire"] * 2, []))
+        self.setup("--primary=main")
+        self.assertEqual(self.plan().actions[:2], ["", ""], "the promotion may have been a drill")
+
+    def test_a_repeated_restore_keeps_what_it_has_restored(self):
+        request = {"snapshot": __file__, "bump_revision": "0", "consent": "main"}
+        entry = self.plan(plan_restore, **request).restore
+        self.layout.journal.write("restore", entry)
+        self.machines["n1"].old_data = [entry["aside"]]
+        steps = self.plan(plan_restore, **request).steps
+        self.assertEqual([one.aside for one in steps.values()], ["", entry["aside"], entry["aside"]])
+        self.refuses("unfinished")
+        other = self.plan(plan_restore, **{**request, "bump_revision": "5"})
+        self.assertNotIn(other.steps["n1"].aside, ("", entry["aside"]))
+
+
+if __name__ == "__main__":
+    unittest.main()
