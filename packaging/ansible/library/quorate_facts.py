@@ -90,6 +90,13 @@ def inspect_data(machine: Machine) -> None:
         machine.has_packaged_plugins = read(found) == read(prefix / "share/doc/quorate/plugins.toml")
 
 
+def is_refused(module: AnsibleModule) -> bool:
+    """A wiped member that gets as far as asking the others leaves files that look like data."""
+    log = module.run_command(["journalctl", "--unit=quorate", "--lines=200", "--output=cat", "--quiet"])[1]
+    outcomes = [line for line in log.splitlines() if "fatal" in line or "ready to serve" in line]
+    return bool(outcomes) and "has already been bootstrapped" in outcomes[-1]
+
+
 def main() -> None:
     module = AnsibleModule({"unit": {"required": True}, "folder": {"required": True}}, supports_check_mode=True)
     unit = module.params["unit"]
@@ -106,6 +113,7 @@ def main() -> None:
     machine.own_values, machine.effective = settings.own_values, settings.effective
     if unit == "quorate":
         inspect_data(machine)
+        machine.is_refused = machine.state == "activating" and is_refused(module)
     module.exit_json(machine=dataclasses.asdict(machine))
 
 

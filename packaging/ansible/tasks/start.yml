@@ -53,13 +53,14 @@
       changed_when: false
   rescue:
     - name: Read the member's log
-      ansible.builtin.command: journalctl --unit=quorate --identifier=quorate --lines=3 --output=cat --quiet
+      ansible.builtin.command: journalctl --unit=quorate --identifier=quorate --lines=100 --output=cat --quiet
       register: quorate_log
       changed_when: false
     - name: Stop at a member that does not serve
       ansible.builtin.fail:
         msg: >-
-          {{ quorate_steps.name }} does not serve. Its log ends with: {{ quorate_log.stdout }}
+          {{ quorate_steps.name }} does not serve. Its log has:
+          {{ (quorate_log.stdout_lines | select('search', 'fatal') | list or quorate_log.stdout_lines)[-1:] | join }}
           Correct the cause, and repeat the run. If the member is still restoring or catching up, raise quorate_timeout.
 
 - name: Clean up after the first start

@@ -328,6 +328,7 @@ class ByHand(Story):
     def lose_a_disk(self):
         self.site.start_writing()
         self.wipe(self.members[2])
+        wait_for(lambda: self.members[2].unit_property("NRestarts") != "0", "a refused start")
         self.site.fails("data of n3 is missing.*quorate_replace=n3")
         self.site.play(page(PLAYBOOK + "replace.yml"))
         self.site.stop_writing()
@@ -338,13 +339,17 @@ class ByHand(Story):
             machine.sh("systemctl stop quorate")
         for machine in lost:
             self.wipe(machine)
-        site.fails("majority is lost.*recover from n1 as docs/operate/recovery.md", DEPLOY + " -e quorate_create=main")
         for machine in lost:
             wait_for(lambda: machine.unit_property("NRestarts") != "0", "a refused start")
-            assert not has_data(machine)
+        site.fails("majority is lost.*recover from n1 as docs/operate/recovery.md", DEPLOY + " -e quorate_create=main")
+        survivor.sh("systemctl stop quorate")
+        time.sleep(10)  # several elections' time, in which the wiped members have only each other
+        assert not any("ready to serve" in one.sh("journalctl -u quorate") for one in lost)
         survivor.sh(f"""echo ETCD_FORCE_NEW_CLUSTER=true >>{SETTINGS}; systemctl restart quorate
                         sed -i /^ETCD_FORCE_NEW_CLUSTER=/d {SETTINGS}""")
-        site.play()
+        replace = page(PLAYBOOK + "replace.yml")
+        site.fails("n3", replace.replace("n3", "n2"))
+        site.play(replace)
         assert site.check_healthy().count("follower") == 2
         self.check_kept()
 

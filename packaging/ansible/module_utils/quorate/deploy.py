@@ -161,7 +161,7 @@ class ClusterPlanner:
             host.steps.has_leftovers = host.machine.awaits_first_start and host.machine.state == "active"
             if self._plan_join(host):
                 joining.append(host)
-            elif not host.has_own_data:
+            elif not host.has_own_data or host.machine.is_refused:
                 lost.append(host.service)
             elif self._status.has_quorum and not self._status.at_url_of(host.service):
                 self._explain_stranger(host.service)
@@ -230,9 +230,9 @@ class ClusterPlanner:
     def _explain_loss(self, lost: list[Service]) -> None:
         if self._status.has_quorum or 2 * len(lost) < len(self._members):
             cure = f"Once the others serve, run replace.yml with -e quorate_replace={lost[0].name}"
-        elif survivors := [host.service for host in self._hosts if host.has_own_data] + self._absent:
+        elif survivors := [host.service for host in self._hosts if host.service not in lost] + self._absent:
             cure = (f"The majority is lost. Put their data back, or recover from {names_of(survivors)} as {_RECOVERY} "
-                    "describes, and then repeat this run.")
+                    "describes. Then add each of the others with replace.yml.")
         else:
             cure = "Put their data back, or restore a snapshot with restore.yml."
         self._plan.failures.append(f"The data of {names_of(lost)} is missing. Empty members are not started, because "

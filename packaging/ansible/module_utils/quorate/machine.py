@@ -53,4 +53,5 @@ class Machine:
     has_packaged_plugins: bool = True  # that file is missing, or as the package has it
 
     has_data: bool = False
+    is_refused: bool = False  # it keeps starting with other data than the cluster knows, as after a lost disk
     old_data: list[str] = field(default_factory=list)  # the folders to which data was moved aside

@@ -67,7 +67,9 @@ def read_variables(variables: Any) -> dict[str, str | None]:
 def merge(from_setup: dict[str, str], variables: dict[str, str | None], decided: Mapping[str, str | None],
           machine: Machine, is_takeover: bool, file: str) -> Settings:
     """`decided` has the variables that the playbooks set themselves. `is_takeover`: it was installed by hand."""
-    wanted = {**from_setup, **variables, **decided}
+    wanted: dict[str, str | None] = dict(from_setup)
+    wanted.update(variables)
+    wanted.update(decided)
     absorbed, conflicts = [], []
     for name, value in machine.own_values.items():
         is_unedited = is_takeover and value == from_setup.get(name)
@@ -81,7 +83,7 @@ def merge(from_setup: dict[str, str], variables: dict[str, str | None], decided:
     # A line that the operator has deleted is an edit too.
     if is_takeover or (machine.has_block and not machine.block):
         conflicts += [f"{file} lacks {describe(name, wanted[name])}." for name in from_setup
-                      if wanted.get(name) and name not in {**machine.own_values, **variables, **decided}]
+                      if wanted.get(name) and name not in {*machine.own_values, *variables, *decided}]
     if conflicts:
         raise Refusal(" ".join(conflicts) + " Make them agree: edit that file, or set the variable in variables.yml, "
                       "where null leaves it out.")
