@@ -1,6 +1,6 @@
 // Whole clusters under faults: one seed is one run. The oracle is tested by lying to it.
 //   QUORATE_SEED        the first seed
-//   QUORATE_SIM_SEEDS   how many (27; 20 under a sanitizer; 5,000 in a soak run)
+//   QUORATE_SIM_SEEDS   how many (28; 20 under a sanitizer; 5,000 in a soak run)
 #include <gtest/gtest.h>
 
 #include <cstdio>
@@ -21,8 +21,8 @@ namespace {
 // has 1. Every 100th seed, from 20 on, runs twice and must do the same.
 TEST(Sim, NoSeedBreaksAPromise) {
   std::vector<uint64_t> all = seeds(25, 20, 5000);
-  if (all.size() == 25 && all[0] == 1)
-    all.insert(all.end(), {33, 50});  // the first that find mutants 63 and 21
+  // The first that find mutants 63 and 21, and one in which a drifted clock sets a v2 key's expiry.
+  if (all.size() == 25 && all[0] == 1) all.insert(all.end(), {33, 50, 900969});
   auto seed = all.begin();
   bool twin = false;
   std::map<uint64_t, uint64_t> traces;
