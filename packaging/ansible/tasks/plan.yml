@@ -7,6 +7,7 @@
     folder: "{{ quorate_files }}"
   register: quorate_found
   ignore_unreachable: true
+  any_errors_fatal: false
   failed_when: false
   no_log: true
 

@@ -147,9 +147,9 @@ class FirstYears(Story):
         assert before == processes(self.members)
 
     def cure_a_stopped_member(self):
-        """The check cannot see that an address is not the machine's."""
-        self.site.set_variables("n1", quorate_host_settings={"ETCD_LISTEN_METRICS_URLS": "http://10.0.0.77:2381"})
-        self.site.fails("n1 does not serve.*10.0.0.77")
+        """The check cannot see that a port needs a privilege."""
+        self.site.set_variables("n1", quorate_host_settings={"ETCD_LISTEN_METRICS_URLS": "http://10.0.0.1:22"})
+        self.site.fails("n1 does not serve.*above 1023")
         self.site.set_variables("n1", quorate_host_settings={})
         self.site.play()
 
