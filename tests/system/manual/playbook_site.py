@@ -40,8 +40,7 @@ class Site:
             "ssh/sshd_config": "HostKey /etc/ssh/host_key\nAuthorizedKeysFile /etc/ssh/authorized_keys\n"
                                "Subsystem sftp /usr/lib/openssh/sftp-server\n",
             "ansible/ansible.cfg": "[defaults]\ninterpreter_python = /usr/bin/python3\ntimeout = 3\n"
-                                   "display_skipped_hosts = false\n[ssh_connection]\n"
-                                   "ssh_args = -o ControlMaster=auto -o ControlPersist=60s -o ServerAliveInterval=5\n"}
+                                   "display_skipped_hosts = false\n"}
         self.machines = {}  # by address
         self.desk = self.add_machine("10.0.0.100")
         for folder in ("old", "new", "ansible"):

@@ -47,10 +47,13 @@ std::string inventory_hosts(const Record& record) {
 }
 
 std::string inventory_variables() {
-  return R"yaml(# Your variables for the playbooks: docs/operate/playbooks.md. `quoratectl setup` never rewrites this file.
+  return R"yaml(# Your variables for the playbooks: docs/operate/playbooks.md.
+# `quoratectl setup` never rewrites this file.
 all:
   vars:
     ansible_pipelining: true
+    # Without this, a run waits for ever for a machine that dies while it is connected.
+    ansible_ssh_extra_args: -o ServerAliveInterval=10
     # ansible_user: admin
 
     # The .deb or the tarball, on this machine. A relative path starts at the cluster's folder.
