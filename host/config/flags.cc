@@ -128,13 +128,41 @@ void append_wrapped(const std::string& word, std::string* text) {
   text->append(column + word.size() > kWidth ? "\n  " : " ").append(word);
 }
 
-std::string own_flags() {
-  std::string text = "\n## Quorate's own flags\n\n| Flag | Default | Meaning |\n|---|---|---|\n";
+// A table for each section of the help.
+std::string working_flags() {
+  std::string text;
+  std::string_view section;
   for (const FlagRow& row : kFlags) {
-    if (row.verdict != Verdict::kHonoured || row.section != std::string_view("Quorate")) continue;
-    text.append("| `--").append(row.name).append("` | ").append(code(row.default_text));
-    text.append(" | ").append(row.help).append(" |\n");
+    if (row.verdict != Verdict::kHonoured) continue;
+    if (section != row.section) {
+      section = row.section;
+      text.append("\n## ").append(section == "Quorate" ? "Quorate's own flags" : section);
+      text.append("\n\n| Flag and variable | Meaning |\n|---|---|\n");
+    }
+    text.append("| `--").append(row.name).append("`<br>").append(code(env_name(row)));
+    text.append(" | ").append(row.help);
+    if (*row.default_text != 0) text.append(" Default: ").append(code(row.default_text)).append(".");
+    text.append(" |\n");
   }
+  return text;
+}
+
+// A row for each reason.
+std::string flags_without_effect() {
+  std::vector<std::pair<std::string_view, std::string>> reasons;
+  for (const FlagRow& row : kFlags) {
+    if (row.verdict != Verdict::kNoEffect || row.type == FlagType::kIgnored) continue;
+    const std::string flag = code("--" + std::string(row.name));
+    const auto known = std::ranges::find_if(reasons, [&](const auto& one) { return one.first == row.why; });
+    if (known == reasons.end())
+      reasons.emplace_back(row.why, flag);
+    else
+      known->second += ", " + flag;
+  }
+  std::string text =
+      "\nThese are accepted with a warning.\n\n| Flags | Why they have no effect |\n|---|---|\n";
+  for (const auto& [why, flags] : reasons)
+    text.append("| ").append(flags).append(" | ").append(why).append(" |\n");
   return text;
 }
 
@@ -174,8 +202,9 @@ std::string former_flags() {
 
 constexpr char kIntroduction[] = R"(# Flags
 
-Quorate takes the flags, environment variables and YAML file of etcd 3.7.1. `quorate --help`
-describes every flag. This page is generated from `host/config/flags_table.cc`.
+Quorate takes the flags, environment variables and YAML file of etcd 3.7.1. This page lists every flag, and is
+generated from `host/config/flags_table.cc`. Under systemd, set the variables in `/etc/default/quorate`, as
+[Changing a setting](../operate/operations.md#changing-a-setting) shows.
 
 - **Command line:** `--flag=value` or `--flag value`; a boolean takes its value only after `=`. Durations look
   like `300ms` or `1h30m`. Lists are separated by commas.
@@ -192,10 +221,8 @@ describes every flag. This page is generated from `host/config/flags_table.cc`.
 }  // namespace
 
 std::string flags_document() {
-  std::string text = kIntroduction + own_flags() + yaml_keys() + "\n\n## Unsupported flags of etcd\n";
-  text += list_flags("These have no effect, and a warning says why:", [](const FlagRow& row) {
-    return row.verdict == Verdict::kNoEffect && row.type != FlagType::kIgnored;
-  });
+  std::string text = kIntroduction + working_flags() + yaml_keys() + "\n\n## Unsupported flags of etcd\n";
+  text += flags_without_effect();
   text += list_flags("These accept only their default:",
                      [](const FlagRow& row) { return row.verdict == Verdict::kRefused; });
   text +=
