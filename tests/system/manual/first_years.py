@@ -102,7 +102,7 @@ class Operator:
 
     def restore_moment(self):
         """Waits until the backup has the latest write."""
-        command = block("restore-moment.md", "quoratectl backup restore").replace("41899", str(self.writer.revision))
+        command = block("restore.md", "quoratectl backup restore").replace("41899", str(self.writer.revision))
         eventually(lambda: self.backup.sh("rm -f backup.db; " + command))
 
     def set_up(self):
@@ -210,7 +210,7 @@ class Operator:
 
     def change_engines(self):
         for machine in (self.members["n1"], self.members["n2"]):
-            machine.sh(block("engine.md", "systemctl stop"))
+            machine.sh(block("backends.md", "systemctl stop"))
             machine.sh("systemctl stop quorate\n" + block("backup.md", "quoratectl snapshot save --data-dir")
                        + "\nsystemctl start quorate")
         assert self.admin("quoratectl status").count("leveldb") >= 2
@@ -219,7 +219,7 @@ class Operator:
         self.writer.done.set()
         self.writer.join()
         self.admin("quoratectl del /app/log/ --prefix")
-        self.backup.sh(block("restore-moment.md", "quoratectl backup list"))
+        self.backup.sh(block("restore.md", "quoratectl backup list"))
         self.restore_moment()
         for machine in self.members.values():
             shutil.copy(self.files / "restore.env", machine.home)
