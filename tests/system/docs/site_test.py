@@ -1,0 +1,103 @@
+"""The manual's site builds, has no broken link, and can be searched. Its generated parts are current.
+
+usage: site_test.py BUILD_FOLDER [TEST...]
+"""
+import functools
+import http.server
+import re
+import runpy
+import subprocess
+import sys
+import tempfile
+import threading
+import unittest
+from pathlib import Path
+
+from browser import Browser
+
+ROOT = Path(__file__).resolve().parents[3]
+sys.path.append(str(ROOT / "tests/support/python"))
+from member import wait_until  # noqa: E402
+
+BUILD = Path(sys.argv.pop(1))
+BUILDER = runpy.run_path(str(ROOT / "scripts/docs/build-site"))
+
+
+class Sources(unittest.TestCase):
+    def test_generated_files_are_current(self):
+        subprocess.run([ROOT / "scripts/docs/generate", "--check", BUILD / "bin/quoratectl"], check=True)
+
+    def test_every_finding_of_the_shared_cases_has_a_section(self):
+        """The generator finds the kinds by a pattern, which a new way to raise one could escape."""
+        cases = "".join(re.findall(r'"findings": \[(.*?)\]', (ROOT / "tests/tools/testdata/findings.json").read_text(),
+                                   re.S))
+        kinds = set(re.findall(r'"([a-z-]+)', cases))
+        self.assertIn("no-spare", kinds)
+        sections = set(re.findall("^## (.*)", (ROOT / "docs/reference/findings.md").read_text(), re.M))
+        self.assertEqual(kinds - sections, set())
+
+    def test_lists_get_four_spaces_and_blank_lines(self):
+        page = "Text\n- a\n  - b\n\n1. c\n   d\n\n   ```sh\n   e\n     - f\n   ```\n2. g\n\nup to\n310. h"
+        self.assertEqual("\n".join(BUILDER["adapt_markdown"](page)),
+                         "Text\n\n- a\n    - b\n\n1. c\n    d\n\n    ```sh\n    e\n      - f\n    ```\n\n2. g\n\n"
+                         "up to\n310. h")
+
+    def test_broken_links_and_foreign_resources_are_found(self):
+        site = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (site / "a.html").write_text('<a id="top" href="#top"></a><a href="a.html#gone"></a><a href="b.html"></a>'
+                                     '<a href="https://a.example/"></a><script src="//b.example/c.js"></script>')
+        self.assertEqual(list(BUILDER["find_problems"](site)),
+                         ["a.html loads //b.example/c.js from another host",
+                          "a.html links to a.html#gone, which has no such anchor",
+                          "a.html links to b.html, which does not exist"])
+
+
+class QuietHandler(http.server.SimpleHTTPRequestHandler):
+    def log_message(self, *_):
+        pass
+
+
+class Site(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.site = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        subprocess.run([ROOT / "scripts/docs/build-site", cls.site], check=True)
+        server = cls.enterClassContext(http.server.ThreadingHTTPServer(
+            ("127.0.0.1", 0), functools.partial(QuietHandler, directory=cls.site)))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        cls.addClassCleanup(server.shutdown)
+        cls.url = f"http://127.0.0.1:{server.server_port}/"
+
+    def test_every_alert_has_its_anchor(self):
+        links = re.findall(r"runbook_url: .*/quorate/(docs/.*)\.md#(.*)",
+                           (ROOT / "packaging/helm/prometheus-alerts.yml").read_text())
+        self.assertTrue(links)
+        for page, anchor in links:
+            self.assertIn(f'id="{anchor}"', (self.site / f"{page}.html").read_text(), anchor)
+
+    def test_search_in_a_phones_window(self):
+        browser = self.enterContext(Browser())
+        browser.open(self.url + "docs/operate/backends.html", width=390)
+        self.assertLessEqual(browser.evaluate("document.documentElement.scrollWidth"), 390)
+        browser.evaluate("document.querySelector('.md-header label[for=__search]').click()")
+
+        def first_results():
+            links = browser.evaluate("[...document.querySelectorAll('.md-search-result__item')].slice(0, 4)"
+                                     ".flatMap((page) => [...page.querySelectorAll('a')].map((link) => link.href))")
+            return [re.sub(r"\?[^#]*", "", link).removeprefix(self.url + "docs/") for link in links]
+
+        for query, section in {
+            "--cipher-suites": "operate/tls.html#restricting-cipher-suites-and-tls-versions",
+            "--force-new-cluster": "operate/recovery.html#steps",
+            "ETCD_SNAPSHOT_COUNT": "reference/flags.html#member",
+            "QuorateQuorumLost": "operate/runbooks.html#quoratequorumlost",
+            "etcdserver: mvcc: database space exceeded": "operate/troubleshooting.html#the-quota-is-exceeded",
+            "no-spare": "reference/findings.html#no-spare",
+        }.items():
+            browser.type(".md-search__input", query)
+            wait_until(lambda: section in first_results(), f"the search for {query} to find {section}", 90, pause=0.2)
+        self.assertEqual([url for url in browser.requests if not url.startswith((self.url, "data:"))], [])
+
+
+if __name__ == "__main__":
+    unittest.main()
