@@ -139,7 +139,8 @@ std::string working_flags() {
       text.append("\n## ").append(section == "Quorate" ? "Quorate's own flags" : section);
       text.append("\n\n| Flag and variable | Meaning |\n|---|---|\n");
     }
-    text.append("| `--").append(row.name).append("`<br>").append(code(env_name(row)));
+    text.append("| `--").append(row.name).append("`");
+    if (row.name != std::string_view("version")) text.append("<br>").append(code(env_name(row)));
     text.append(" | ").append(row.help);
     if (*row.default_text != 0) text.append(" Default: ").append(code(row.default_text)).append(".");
     text.append(" |\n");
