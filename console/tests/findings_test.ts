@@ -48,7 +48,10 @@ export function findingsTests() {
     withCluster({}, async ({ first: source }) => {
       const folder = temporaryFolder();
       context.after(() => rmSync(folder, { recursive: true }));
-      assert.equal((await run(QUORATECTL, `--endpoints=${source.url}`, "snapshot", "save", `${folder}/seed.db`)).code, 0);
+      assert.equal(
+        (await run(QUORATECTL, `--endpoints=${source.url}`, "snapshot", "save", `${folder}/seed.db`)).code,
+        0,
+      );
       const flags = ["--enable-console", `--restore-from=${folder}/seed.db`, `--standby-of=${source.url}`];
       await withCluster({ flags }, ({ first }) =>
         withPage(`${first.url}/console/`, (page) => shows(page, /is a standby\. Role: following\. Lag: 0 revisions/)),

@@ -76,7 +76,7 @@ class Site:
     # ---- Runs
 
     def _script(self, command):
-        newest = "export PYTHONPATH=/root/ansible PATH=/root/ansible/bin:$PATH\n"
+        newest = "export PYTHONPATH=~/ansible PATH=~/ansible/bin:$PATH\n"
         return (newest if next(self.versions) == "newest" else "") + command
 
     def play(self, command=None):
