@@ -20,10 +20,10 @@ class ListPace : public testing::TestWithParam<std::string> {
     rig_.executor.advance(60'000'000'000);
     connection_->set_budget(24 * kMiB);
   }
-  plugin::Ref<ClientCall> list() {
+  plugin::Ref<ClientCall> list(int64_t limit = 0) {
     plugin::Ref<ClientCall> call = rig_.open("/etcdserverpb.KV/" + GetParam(), {}, 0, connection_.get());
     call->stop_reading();
-    call->ask(api::RangeRequest{.key = "k", .range_end = "l"});
+    call->ask(api::RangeRequest{.key = "k", .range_end = "l", .limit = limit});
     rig_.executor.run_until_idle();
     return call;
   }
@@ -53,10 +53,22 @@ TEST_P(ListPace, OnlyAConnectionThatHasReadMuchGetsLargeParts) {
   unread->cancel();
 
   connection_->account().on_sent(9 * kMiB);
-  EXPECT_LT(turns_of_a_list(), 12);
+  EXPECT_LT(turns_of_a_list(), 15);
   const plugin::Ref<ClientCall> stalled = list();
   EXPECT_LT(stalled->queued, kMiB + kMiB / 4);
   stalled->cancel();
+}
+
+TEST_P(ListPace, ManyClientsThatStopReadingHoldLittle) {
+  connection_->account().on_sent(9 * kMiB);
+  for (const int64_t records : {250, 300, 0}) {
+    std::vector<plugin::Ref<ClientCall>> calls(40);
+    uint64_t queued = 0;
+    for (plugin::Ref<ClientCall>& call : calls) queued += (call = list(records))->queued;
+    EXPECT_LT(queued, 14 * kMiB) << records;
+    for (const plugin::Ref<ClientCall>& call : calls) call->cancel();
+    rig_.executor.run_until_idle();
+  }
 }
 
 }  // namespace

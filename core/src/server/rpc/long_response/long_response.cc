@@ -136,7 +136,7 @@ void LongResponse::read_part_with(Permit permit) {
   mvcc::RangeCursor* const cursor = cursors_.open_section(section);
   if (cursor == nullptr) return fail(mvcc::ReadError::kStopped, {});
   if (sender_.has_dropped_part()) return cursor->again(std::move(done));
-  cursor->next(sender_.part_bytes(walker_.read_bytes(), grant_), std::move(done));
+  cursor->next(sender_.part_bytes(walker_.read_bytes(), walker_.unread_bytes(), grant_), std::move(done));
 }
 
 // Runs `send(grant)`, and then waits for whatever the sender needs.

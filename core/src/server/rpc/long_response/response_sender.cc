@@ -52,11 +52,15 @@ void ResponseSender::finish(std::string_view outline, uint64_t size, int64_t rec
 
 // Each part can cost a trip to a worker thread, and so an iteration of a busy loop. So parts grow with what
 // the client has taken, while few responses are under way.
-uint64_t ResponseSender::part_bytes(uint64_t read_bytes, const flow::Grant& grant) const {
+uint64_t ResponseSender::part_bytes(uint64_t read_bytes, uint64_t unread_bytes,
+                                    const flow::Grant& grant) const {
+  constexpr uint64_t kMaxBytes = 1U << 20;
   const NodeOptions& options = call_.context().options();
   const uint64_t share = options.budget.long_responses(options.worker_threads) / in_pieces_.responses();
-  const bool grows_quickly = options.worker_threads != 0 || call_.flow().is_proven_reader();
-  const uint64_t large = grows_quickly ? std::min<uint64_t>({1u << 20, share, 32 * read_bytes})
+  // Not for the last part: while that waits for the client, the response no longer counts for the shares.
+  const bool grows_quickly =
+      options.worker_threads != 0 || (unread_bytes > kMaxBytes && call_.flow().is_proven_reader());
+  const uint64_t large = grows_quickly ? std::min<uint64_t>({kMaxBytes, share, 32 * read_bytes})
                                        : std::min<uint64_t>({256u << 10, share, 2 * read_bytes});
   if (large <= kPartBytes) return std::min(kPartBytes, in_pieces_.most_in_turn());
   // After a wait the part should fit into the grant, although it may be a record larger than was asked.

@@ -40,8 +40,8 @@ class ResponseSender {
   // Ends the call. The arguments describe the response for the metrics and the log.
   void finish(std::string_view outline, uint64_t size, int64_t records);
 
-  // How large the next part should be, after `read_bytes` of its section.
-  uint64_t part_bytes(uint64_t read_bytes, const flow::Grant& grant) const;
+  // How large the next part should be, between `read_bytes` and `unread_bytes` of its section.
+  uint64_t part_bytes(uint64_t read_bytes, uint64_t unread_bytes, const flow::Grant& grant) const;
   // Each record of the part becomes a protobuf field with that number. REQUIRES: is_whole().
   void append_part(const mvcc::Fetched& part, uint32_t field);
   // The same, in pieces. It uses up the grant. REQUIRES: !is_whole() and !has_kept_part().
