@@ -122,8 +122,10 @@ rocksdb::ColumnFamilyOptions family_options(const Settings& settings, uint32_t k
   o.level0_file_num_compaction_trigger = 8;
   if (keyspace != 0) {
     // Index records are removed at random, so each merge rewrites most of the next level. They are only read
-    // by scans, which many tables hardly slow down. A scan or a merge opens all of them at once.
-    const int more_tables = std::clamp(static_cast<int>(settings.open_files / 16) - 8, 0, 24);
+    // by scans, which many tables hardly slow down. But a merge opens all of them at once, and a member that
+    // is short of descriptors still has the default `open_files`.
+    const int spare_files = static_cast<int>(settings.open_files) - static_cast<int>(Settings().open_files);
+    const int more_tables = std::clamp(spare_files / 16, 0, 24);
     o.level0_file_num_compaction_trigger += more_tables;
     o.level0_slowdown_writes_trigger += more_tables;
     o.level0_stop_writes_trigger += more_tables;

@@ -67,7 +67,7 @@ uint64_t count_tables(Subject& subject) {
 }
 
 TEST(RocksDb, TheSecondKeyspaceIsMergedRarelyIfManyFilesMayBeOpen) {
-  for (const auto& [open_files, trigger] : {std::pair("512", 32U), std::pair("16", 8U)}) {
+  for (const auto& [open_files, trigger] : {std::pair("1024", 32U), std::pair("512", 8U)}) {
     const Engine engine("storage-rocksdb", {{"open_files", open_files}, {"direct_writes", "false"}});
     Subject subject(engine.target);
     ASSERT_TRUE(subject.open().ok());
