@@ -1,6 +1,7 @@
 """Runs `quorate --check-config` with settings that are not installed yet, and returns its `error`, if any.
 
-With `first_start`, it rehearses that start in empty directories beside the member's data. It changes nothing.
+`plugins` and `limits` are the texts of files that are not installed yet either. With `first_start`, it rehearses that
+start in empty directories beside the member's data. It changes nothing.
 """
 from __future__ import annotations
 
@@ -22,9 +23,10 @@ def reason_of(log: str) -> str:
 
 
 def main() -> None:
-    module = AnsibleModule({"environment": {"type": "dict", "required": True},
+    module = AnsibleModule({"environment": {"type": "dict", "default": {}},
                             "first_start": {"type": "dict", "default": {}},
                             "plugins": {"default": ""},
+                            "limits": {"default": ""},
                             "plugins_file": {"required": True}})
     plugins_file = module.params["plugins_file"]
     # /tmp is often too small for a rehearsal.
@@ -37,12 +39,13 @@ def main() -> None:
             environment[name] = os.path.join(environment[name], "rehearsal")
 
     with contextlib.ExitStack() as stack:
-        if module.params["plugins"]:
-            # Relative paths in the file start at its directory, which must also pass the loader's checks.
-            candidate = stack.enter_context(tempfile.NamedTemporaryFile(dir=os.path.dirname(plugins_file)))
-            candidate.write(module.params["plugins"].encode())
-            candidate.flush()
-            environment["QUORATE_PLUGINS"] = candidate.name
+        for parameter, name in (("plugins", "QUORATE_PLUGINS"), ("limits", "QUORATE_LIMITS_FILE")):
+            if module.params[parameter]:
+                # Relative paths in plugins.toml start at its directory, which must also pass the loader's checks.
+                candidate = stack.enter_context(tempfile.NamedTemporaryFile(dir=os.path.dirname(plugins_file)))
+                candidate.write(module.params[parameter].encode())
+                candidate.flush()
+                environment[name] = candidate.name
         ended = subprocess.run(["quorate", "--check-config"], env=environment, cwd="/", stdin=subprocess.DEVNULL,
                                capture_output=True, text=True, errors="replace", check=False)
     reason = reason_of(ended.stderr).replace(environment.get("QUORATE_PLUGINS", plugins_file), plugins_file)

@@ -11,8 +11,8 @@ from pathlib import Path
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.quorate.env_file import EnvFile
-from ansible.module_utils.quorate.machine import (DEFAULT_DATA_DIR, FIRST_START_FILE, LIMITS_RECORD, Machine, digest,
-                                                  has_settings)
+from ansible.module_utils.quorate.machine import (DEFAULT_DATA_DIR, FIRST_START_FILE, LIMITS_RECORD, SNAPSHOT_FILE,
+                                                  Machine, digest, has_settings)
 
 
 def read(path: Path) -> bytes:
@@ -36,13 +36,14 @@ def inspect_program(module: AnsibleModule, machine: Machine) -> None:
 
 
 def inspect_service(module: AnsibleModule, unit: str, machine: Machine) -> None:
-    properties = "ActiveState,UnitFileState,MainPID,Environment,EnvironmentFiles,ExecStart"
+    properties = "ActiveState,UnitFileState,MainPID,Environment,EnvironmentFiles,ExecStart,ReadWritePaths"
     output = module.run_command(["systemctl", "show", f"--property={properties}", unit], check_rc=True)[1]
     pairs = [line.partition("=")[::2] for line in output.splitlines()]
     shown = dict(pairs)
     machine.state = shown["ActiveState"]
     machine.is_enabled = shown.get("UnitFileState") == "enabled"
     machine.unit_values = dict(word.partition("=")[::2] for word in shlex.split(shown.get("Environment", "")))
+    machine.writable = [path.lstrip("-+") for path in shlex.split(shown.get("ReadWritePaths", ""))]
     machine.awaits_first_start = unit == "quorate" and os.path.exists(FIRST_START_FILE)
 
     for name, value in pairs:
@@ -77,6 +78,7 @@ def inspect_data(machine: Machine) -> None:
         files += Path(values["ETCD_WAL_DIR"]).glob("*.wal")
     # A refused start leaves only folders and empty locks.
     machine.has_data = any(path.name != "lock" and not path.is_dir() for path in files)
+    machine.has_snapshot = os.path.exists(SNAPSHOT_FILE)
     machine.old_data = [path.name for path in data.glob("old-*")]
 
     prefix = Path(machine.program or "/").parent.parent

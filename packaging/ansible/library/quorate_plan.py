@@ -30,7 +30,7 @@ def make_plan(parameters: dict[str, Any], is_check: bool) -> dict[str, Any]:
     steps = {service.host: plan.hosts[service].steps if service in plan.hosts else Steps(service.name, service.cluster)
              for service in layout.services}
     return {"refusals": plan.refusals, "failures": plan.failures, "turns": plan.turns, "clusters": plan.clusters,
-            "seeds": plan.seeds, "restore": plan.restore,
+            "notes": plan.notes, "seeds": plan.seeds, "restore": plan.restore,
             "steps": {host: dataclasses.asdict(one) for host, one in steps.items()},
             "started": [host for host, one in steps.items() if one.action in ("start", "join", "restart")],
             "delivers": any(one.trust or one.files or one.retire for one in steps.values())}

@@ -1,12 +1,8 @@
 ---
 # What running services take without a restart. module_utils/quorate/certificates.py explains the order.
-- name: Keep founders that lose their data from forming a second cluster
-  ansible.builtin.lineinfile:
-    path: /etc/default/quorate
-    regexp: '^\s*ETCD_INITIAL_CLUSTER_STATE\s*='
-    line: ETCD_INITIAL_CLUSTER_STATE=existing
+- name: End the founding
+  ansible.builtin.include_tasks: end_founding.yml
   when: quorate_steps.ends_founding
-  diff: false
 
 - name: Deliver new CAs, then certificates, and then remove old CAs
   ansible.builtin.include_tasks: reload.yml
@@ -16,6 +12,10 @@
   loop_control:
     loop_var: quorate_step
   when: quorate_result.plan.delivers
+
+- name: Deliver limits
+  ansible.builtin.include_tasks: limits.yml
+  when: quorate_steps.first_files | length == 0 and (quorate_steps.limits + quorate_steps.limits_record) | length > 0
 
 # With expired certificates, the clusters could not be asked before.
 - name: Decide again

@@ -7,7 +7,6 @@
     dest: "{{ quorate_files }}/{{ item.name }}"
     group: "{{ quorate_unit }}"
     mode: "0640"
-    backup: "{{ item.name == 'limits.toml' }}"
   loop: "{{ quorate_batch }}"
   loop_control:
     label: "{{ item.name }}"

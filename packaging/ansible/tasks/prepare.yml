@@ -23,6 +23,10 @@
   vars:
     quorate_batch: "{{ quorate_steps.first_files }}"
 
+- name: Install the member's first limits
+  ansible.builtin.include_tasks: limits.yml
+  when: quorate_steps.first_files | length > 0 or quorate_result.plan.restore | length > 0
+
 - name: Give the member its directories
   ansible.builtin.include_tasks: directories.yml
   when: quorate_steps.directories | length > 0

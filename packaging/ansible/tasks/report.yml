@@ -19,7 +19,9 @@
 
     - name: Show the clusters' status
       ansible.builtin.debug:
-        msg: "{{ quorate_reports.results | map(attribute='lines') | flatten + quorate_undone.lines | default([]) }}"
+        msg: >-
+          {{ quorate_reports.results | map(attribute='lines') | flatten + quorate_result.plan.notes
+             + quorate_undone.lines | default([]) }}
       when: quorate_reports.results | default([]) | length > 0
 
     - name: Fail for what was held back

@@ -1,5 +1,9 @@
 ---
 # Runs a member with its new settings, and waits until it has caught up.
+- name: Make sure that no reboot founds a cluster once the data is gone
+  ansible.builtin.include_tasks: end_founding.yml
+  when: quorate_steps.aside | length > 0
+
 # The data goes first: with the new settings, it would pass for this member's.
 - name: Move old data aside
   quorate_move_aside:

@@ -93,6 +93,40 @@ class Plans(unittest.TestCase):
         self.assertEqual((self.folder / "inventory/variables.yml").read_text(), "all: {}\n")
         self.assertEqual([one.host for one in self.layout.services][3:], ["_a%1", "_localhost", "quorate-backup"])
 
+    def test_setup_leaves_an_inventory_of_the_operator_alone(self):
+        (self.folder / "inventory/hosts.yml").write_text("ours")
+        command = [BUILD / "bin/quoratectl", "setup", f"--dir={self.folder}", "--renew-all"]
+        self.assertIn("not from setup", subprocess.run(command, check=True, capture_output=True, text=True).stderr)
+        self.assertEqual((self.folder / "inventory/hosts.yml").read_text(), "ours")
+
+    def test_a_takeover_needs_no_token_and_keeps_other_initial_settings(self):
+        for name in self.machines:
+            machine = self.machines[name] = self.installed(name, "ETCD_INITIAL_ELECTION_TICK_ADVANCE=false\n")
+            del machine.own_values["ETCD_INITIAL_CLUSTER_TOKEN"], machine.effective["ETCD_INITIAL_CLUSTER_TOKEN"]
+        plan = self.plan()
+        self.assertEqual((plan.refusals, plan.failures, plan.actions), ([], [], ["update"] * 3))
+        self.assertNotIn("ETCD_INITIAL_ELECTION_TICK_ADVANCE", plan.steps["n1"].absorbed)
+
+    def test_a_folder_from_before_the_old_ca_was_retired_is_refused(self):
+        self.setup("--change-ca=trust")
+        self.setup("--change-ca=issue")
+        both = (self.folder / "members/n1/ca.crt").read_text()
+        self.setup("--change-ca=retire")
+        self.machines["n1"] = self.installed("n1")
+        (self.folder / "members/n1/ca.crt").write_text(both)
+        self.refuses("n1: .*has retired.*old copy")
+
+    def test_an_older_package_needs_consent(self):
+        (self.folder / "quorate_0.7.0_amd64.deb").touch()
+        self.variables["package"] = "quorate_0.7.0_amd64.deb"
+        self.refuses("quorate_consent=downgrade")
+
+    def test_a_directory_elsewhere_is_made_writable(self):
+        self.machines["n1"] = self.installed("n1", "ETCD_WAL_DIR=/wal/n1\n")
+        self.assertEqual(self.plan().steps["n1"].directories, ["/wal/n1"])
+        self.machines["n1"].writable = ["/wal"]
+        self.assertEqual(self.plan().steps["n1"].directories, [])
+
     def test_a_takeover_restarts_nothing_and_keeps_edits(self):
         self.machines["n2"] = self.installed("n2", "ETCD_QUOTA_BACKEND_BYTES=9GiB\nETCD_MAX_TXN_OPS=256\n")
         plan = self.plan()
@@ -103,7 +137,8 @@ class Plans(unittest.TestCase):
 
     def test_an_edit_that_disagrees_is_refused_without_its_secret(self):
         self.machines["n2"] = self.installed("n2", "ETCD_CLIENT_CERT_AUTH=false\nETCD_ROOT_PASSWORD=one\n")
-        self.variables["settings"] = {"ETCD_ROOT_PASSWORD": "two"}
+        self.variables["settings"] = {"ETCD_ROOT_PASSWORD": "two", "HTTPS_PROXY": "http://u:two@proxy"}
+        self.assertNotIn("two", str(self.plan().steps["n1"].words))
         self.refuses(r"AUTH=false, but .*AUTH=true.*PASSWORD=\(hidden\), but .*PASSWORD=\(hidden\)")
         self.machines["n2"] = self.installed("n2")
         del self.machines["n2"].own_values["ETCD_AUTO_COMPACTION_RETENTION"]
@@ -111,13 +146,17 @@ class Plans(unittest.TestCase):
 
     def test_a_file_that_was_edited_in_both_places_is_refused(self):
         self.machines["n1"].has_limits, self.machines["n1"].digests["limits.toml"] = True, "edited"
-        self.assertEqual(self.plan().steps["n1"].files, [])
+        self.assertEqual(self.plan().steps["n1"].limits, "")
         (self.folder / "members/n1/limits.toml").write_text("[[limit]]\n")
         self.refuses("limits.toml was edited on the machine")
+        self.machines["n1"].digests["limits.toml"] = digest(b"[[limit]]\n")
+        self.assertEqual(self.plan().steps["n1"].limits_record, digest(b"[[limit]]\n"))
 
     def test_the_leader_restarts_last_and_nobody_beside_a_missing_machine(self):
         self.variables["settings"] = {"ETCD_MAX_TXN_OPS": 256}
         self.assertEqual(self.plan().turns, ["n2", "n3", "n1"])
+        self.statuses["main"].members[2]["state"] = "unreachable"
+        self.assertEqual(self.plan().turns, ["n3", "n2", "n1"])
         del self.machines["n3"]
         self.machines["n2"].state = "failed"
         self.setup("--renew-all")
@@ -127,7 +166,7 @@ class Plans(unittest.TestCase):
         self.assertRegex(plan.failures[0], "n1 must restart, which waits for n3")
 
     def test_two_voters_restart_only_with_consent(self):
-        self.setup("--revoke=n3")
+        self.statuses["main"].members.pop()
         self.variables["settings"] = {"ETCD_MAX_TXN_OPS": 256}
         self.refuses("quorate_consent=downtime")
         self.assertEqual(self.plan(consent="downtime").refusals, [])
@@ -176,9 +215,7 @@ class Plans(unittest.TestCase):
         self.refuses("n1: .*revokes a certificate.*old copy")
 
     def test_a_source_is_retired_by_the_promotion_and_not_by_the_choice_of_a_primary(self):
-        self.setup("--standby=dr", "s1=h4")
-        self.setup("--primary=dr")
-        self.machines["s1"] = self.installed("s1")
+        self.add_standby_as_primary()
         self.statuses["dr"] = self.healthy("dr", "following")
         self.assertNotIn("retire", self.plan().actions)
         self.assertRaisesRegex(Refusal, "still a standby", self.plan, plan_restore)
@@ -188,6 +225,39 @@ class Plans(unittest.TestCase):
         self.assertEqual((plan.actions[:2], plan.failures), (["retire"] * 2, []))
         self.setup("--primary=main")
         self.assertEqual(self.plan().actions[:2], ["", ""], "the promotion may have been a drill")
+
+    def add_standby_as_primary(self):
+        self.setup("--standby=dr", "s1=h4")
+        self.setup("--primary=dr")
+        self.machines["s1"] = self.installed("s1")
+
+    def test_a_source_is_not_started_or_restored_over_while_its_standby_is_silent(self):
+        self.add_standby_as_primary()
+        self.machines["n1"].state, self.machines["n1"].is_enabled = "inactive", False
+        plan = self.plan()
+        self.assertEqual(plan.actions[:3], [""] * 3)
+        self.assertRegex(plan.failures[0], "whether it has taken over.*--primary=main")
+        self.assertRaisesRegex(Refusal, "may still be a standby", self.plan, plan_restore)
+
+    def test_a_standby_that_follows_again_after_a_drill_retires_nobody(self):
+        self.add_standby_as_primary()
+        self.layout.journal.write("cluster-dr", {"is_promoted": True})
+        self.statuses["dr"] = self.healthy("dr", "following")
+        self.assertNotIn("retire", self.plan().actions)
+
+    def test_a_wiped_standby_does_not_lead_to_a_restore_of_the_primary(self):
+        self.add_standby_as_primary()
+        self.setup("--primary=main")
+        self.layout.journal.write("cluster-dr", {})
+        self.machines["s1"].has_data = False
+        self.assertRegex(self.plan().failures[0], "standby with a new name")
+
+    def test_a_revocation_that_would_cost_the_quorum_needs_consent(self):
+        self.statuses["main"].members[1]["state"] = "unreachable"
+        self.setup("--revoke=n3")
+        self.refuses("quorum of main needs n3.*quorate_consent=n3")
+        self.statuses["main"].members[1]["state"] = "up"
+        self.assertEqual(self.plan().refusals, [])
 
     def test_a_repeated_restore_keeps_what_it_has_restored(self):
         request = {"snapshot": __file__, "bump_revision": "0", "consent": "main"}

@@ -144,6 +144,15 @@ class FirstYears(Story):
         site.set_variables(quorate_settings=self.settings, quorate_plugins='[storage]\nplugin = "storage-lmdb"\n')
         site.fails("would not start.*quorate migrate")
         (site.files / "inventory/variables.yml").write_text(variables)
+        limits = site.files / "members/n1/limits.toml"
+        limits.write_text("[[limit]]\nuser = app\n")
+        site.fails("limits.toml was not delivered")
+        limits.write_text('[[limit]]\nuser = "app"\nwrites = 900\n')
+        site.set_variables("quorate-backup", quorate_host_settings={"BACKUP_FLAGS": "--retian=3d"})
+        site.fails("backup service has ended.*retian")
+        assert "900" in self.members[0].sh("cat /etc/quorate/member/limits.toml")
+        (site.files / "inventory/variables.yml").write_text(variables)
+        site.play()
         assert before == processes(self.members)
 
     def cure_a_stopped_member(self):
@@ -252,7 +261,7 @@ class FirstYears(Story):
         output = site.play(restore)
         assert "lacks the user quorate-backup" in output and "passwords are those of the snapshot" in output, output
         assert [len(old_data(one)) for one in self.members] == [2, 2, 2]
-        assert len(self.members[2].sh("ls -d /wal/old-*").split()) == 2
+        assert len(self.members[2].sh("ls -d /wal/old-*/stamp").split()) == 2
         for machine in self.members:
             machine.sh(f"test ! -e {FIRST_START}; ! grep RESTORE_FROM {SETTINGS}")
         self.check_kept()
@@ -265,7 +274,8 @@ class FirstYears(Story):
 class ByHand(Story):
     """A cluster that was installed by the last release's printed steps, and edited since."""
 
-    STEPS = ["take_over", "cure_no_space", "cure_expired_certificates", "lose_a_disk", "lose_the_majority"]
+    STEPS = ["take_over", "cure_no_space", "cure_expired_certificates", "lose_a_disk", "lose_the_majority",
+             "lose_power_in_a_restore"]
 
     def take_over(self):
         site = self.site
@@ -287,6 +297,9 @@ class ByHand(Story):
         before = processes(self.members)
         site.play()
         assert before == processes(self.members)
+        shutil.copy(site.desk.home / site.package("new", ".deb")[3:], self.members[0].home)
+        for beginning in ("systemctl stop", "apt install", "systemctl start"):
+            self.members[0].sh(block("upgrading.md", beginning))
         site.set_variables(quorate_package=site.package("new", ".deb"))
         site.play()
         for machine in self.members:
@@ -351,6 +364,20 @@ class ByHand(Story):
         site.fails("n3", replace.replace("n3", "n2"))
         site.play(replace)
         assert site.check_healthy().count("follower") == 2
+        self.check_kept()
+
+    def lose_power_in_a_restore(self):
+        """The members have the founders' setting, as if deploy.yml had never run."""
+        site = self.site
+        site.admin("quoratectl snapshot save backup.db")
+        for machine in self.members:
+            machine.sh(f"sed -i s/STATE=existing/STATE=new/ {SETTINGS}")
+        restore, before = page(PLAYBOOK + "restore.yml"), [len(old_data(one)) for one in self.members]
+        site.interrupt(lambda: not any(map(has_data, self.members)), restore)
+        for machine in self.members:
+            machine.reboot()
+        site.play(restore)
+        assert all(len(old_data(one)) > count for one, count in zip(self.members, before))
         self.check_kept()
 
 

@@ -445,10 +445,10 @@ class PlainCluster(ShellTest):
         n1, _, n3 = self.start(3)
         n3.lose()
         n3.move_away()
-        first, again = (self.sh("quoratectl member replace n3 --no-wait") for _ in range(2))
-        self.assertEqual(printed(first, "Once it runs"), printed(again, "Once it runs"))
-        self.join(n3, first)
-        self.sh(printed(first, "Once it runs"))
+        output = self.sh("quoratectl member replace n3 --no-wait")
+        self.join(n3, output)
+        self.sh(printed(output, "Once it runs"))
+        self.fails("quoratectl member replace n3", "responds")  # and is not taken for the rest of that replacement
         self.assertEqual([one.get("isLearner") for one in n1.call("cluster/member/list")["members"]], [None] * 3)
 
     def test_replace_goes_on_after_an_interruption_at_each_step(self):

@@ -266,9 +266,10 @@ void replace(const Context& context, const std::string& name, const ReplaceOptio
           ". Start it with an empty data directory, and with these lines at the end of "
           "/etc/default/quorate:\n\n" +
           join_settings(list.members(), id, name, join(replacement.peer_urls, ",")) + "\n\n");
-  // The journal stays, so that the command can be repeated.
-  if (!options.waits && learner->islearner())
-    return print("Once it runs, promote it:\n  quoratectl member promote " + hex(id) + " --wait\n");
+  if (!options.waits && learner->islearner()) {
+    print("Once it runs, promote it:\n  quoratectl member promote " + hex(id) + " --wait\n");
+    return journal.remove();
+  }
   await_promotion(context, cluster, hex(id), &id);
   journal.write({0, replacement.peer_urls});
   print("Promoted the member " + hex(id) + ". The replacement is complete.\n");

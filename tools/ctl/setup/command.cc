@@ -154,7 +154,9 @@ int run(const Arguments& arguments) {
       break;
   }
   write_files(directory.path(), {{"restore.env", restore_environment(record)}});
-  directory.update_inventory();
+  if (!directory.update_inventory())
+    print_error("Warning: " + directory.path() + "/" + kInventoryFolder +
+                " is not from setup; to use the playbooks, move it away, and run setup again\n");
   if (directory.update_rules()) explain_rules(directory, is_new);
   for (const std::string& warning : directory.authorities().warnings())
     print_error("Warning: " + warning + "\n");

@@ -183,11 +183,20 @@ Changes Directory::update_settings() {
   return changes;
 }
 
-void Directory::update_inventory() const {
+bool Directory::update_inventory() const {
   const fs::path folder = path_ / kInventoryFolder;
+  const auto is_foreign = [](const fs::directory_entry& entry) {
+    const std::string name = entry.path().filename();
+    return name != kVariablesFile && !name.starts_with('.');
+  };
+  if (fs::exists(folder) && !fs::is_directory(folder)) return false;
+  if (fs::exists(folder) && !read_if_present(folder / kHostsFile).starts_with(kHostsHeader) &&
+      std::ranges::any_of(fs::directory_iterator(folder), is_foreign))
+    return false;
   write_files(folder, {{kHostsFile, inventory_hosts(record_)}});
   if (!fs::exists(fs::symlink_status(folder / kVariablesFile)))
     write_files(folder, {{kVariablesFile, inventory_variables()}});
+  return true;
 }
 
 bool Directory::update_rules() {

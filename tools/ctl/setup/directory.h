@@ -36,7 +36,8 @@ class Directory {
   // Gives the folder for Prometheus, if there is one, this release's alert rules. False: nothing has changed.
   bool update_rules();
   // Rewrites the hosts for Ansible. The operator's variables are written only if they are missing.
-  void update_inventory() const;
+  // False: the operator has something else of that name, which is left alone.
+  bool update_inventory() const;
   // Also makes the CAs that the record has gained.
   void save();
 

@@ -42,8 +42,8 @@ std::string inventory_hosts(const Record& record) {
   // The playbooks fill the second group, in the order in which its members restart.
   const Json groups = {{"quorate", {{"hosts", hosts}, {"vars", variables}}},
                        {"quorate_turns", {{"hosts", Json::object()}}}};
-  return std::string("# Each call of `quoratectl setup` rewrites this file. Your own variables belong in ") +
-         kVariablesFile + ".\n" + groups.dump(2) + "\n";
+  return std::string(kHostsHeader) + " Your own variables belong in " + kVariablesFile + ".\n" +
+         groups.dump(2) + "\n";
 }
 
 std::string inventory_variables() {

@@ -53,7 +53,9 @@ bool add_standby(const std::string& name, Record* record) {
                               " is a former primary, which cannot become a standby. To use its machines "
                               "again, run `setup --revoke=" +
                               names_of(members, ",") +
-                              "`, and then this command with a new name, such as --standby=" + name + "2");
+                              "`, and then this command with a new name, such as --standby=" + name +
+                              "2. If " + record->primary + " is not promoted yet, run `setup --primary=" +
+                              name + "` instead, and add members then");
   if (!members.empty()) return false;
   if (record->has_cluster(name))
     throw Failure(kError, "the name " + name + " belongs to a cluster without members; choose another");

@@ -131,6 +131,10 @@ class Comparison:
             text = "".join(present)  # it is broken
         old = [block for block, one in present.items()
                if one.subject in self._authorities and one not in wanted.values()]
+        # `setup` lists its CAs from the oldest to the newest.
+        is_trusted = [one in present.values() for one in wanted.values() if one.subject in self._authorities]
+        if is_trusted != sorted(is_trusted, reverse=True):
+            raise Refusal(f"The folder's {name} has a CA that the machine has retired. {_IS_STALE}")
         if old and _KEEPS_OLD_CA in text:
             self._delivery.has_skipped_stages = True
         elif old and self._delivery.has_skipped_stages:

@@ -4,10 +4,11 @@ from __future__ import annotations
 from .cluster import Status
 from .host import Host
 from .layout import Service
+from .machine import SNAPSHOT_FILE
 from .plan import MEMBER_LIST, STATE, Plan, names_of
 
-SNAPSHOT_ON_MACHINE = "/var/backups/quorate-first-start.db"
 _RECOVERY = "docs/operate/recovery.md"
+_NEW_START = "Revoke that standby's members, and add them as a standby with a new name."
 
 
 def plan_deployment(plan: Plan) -> None:
@@ -32,8 +33,24 @@ def plan_deployment(plan: Plan) -> None:
     plan.failures += [f"{service.name} was left out: {plan.unreachable[service]}" for service in absent]
     if layout.backup in plan.hosts:
         _plan_backup(plan, plan.hosts[layout.backup])
+    plan.require_consent_to_downgrade()
     plan.plan_files([host for host in plan.hosts.values() if host.service.cluster not in plan.retired
                      and (host.is_installed or host.steps.action)], absent)
+    for cluster in layout.clusters:
+        _guard_revoked_voters(plan, cluster)
+
+
+def _guard_revoked_voters(plan: Plan, cluster: str) -> None:
+    """A revocation list cuts a revoked member off, which is as bad as stopping it."""
+    if not any(file["name"] == "revoked.crl" for host in plan.hosts_of(cluster) for file in host.steps.files):
+        return
+    status = plan.statuses[cluster]
+    kept = [status.at_url_of(member) for member in plan.layout.members_of(cluster)]
+    voters = [listed for listed in status.members if listed["role"] != "learner"]
+    revoked = [listed["name"] for listed in voters if listed["state"] == "up" and listed not in kept]
+    if revoked and 2 * sum(listed["state"] == "up" and listed in kept for listed in voters) <= len(voters):
+        plan.require_consent(revoked[0], f"The quorum of {cluster} needs {revoked[0]}, which the revocation list may "
+                             "cut off. First start the other members, or `quoratectl member remove` it.")
 
 
 def _start(host: Host) -> None:
@@ -80,6 +97,11 @@ class ClusterPlanner:
         plan = self._plan
         if self._name in plan.retired:
             return self._retire()
+        if plan.may_be_replaced(self._name):
+            plan.failures.append(f"{self._name} gets only certificates, because {self._layout.primary} does not say "
+                                 "whether it has taken over. If it has not, and will not, run `quoratectl setup "
+                                 f"--primary={self._name}`. Otherwise repeat the run when it answers.")
+            return
         for host in self._hosts:
             with plan.about(host.service):
                 host.plan_installation(plan.lasting_values(host))
@@ -98,12 +120,21 @@ class ClusterPlanner:
         return (self._layout.journal.read(f"cluster-{self._name}") is not None
                 or any(host.has_own_data and not host.machine.awaits_first_start for host in self._hosts)
                 or self._name in self._layout.sources_of(self._layout.primary)
+                # A new standby's addresses may still belong to another cluster.
+                or (source is None and self._status.has_quorum)
                 or (source is not None and source not in self._layout.clusters))
 
     def _retire(self) -> None:
         # The promotion may have been a drill. Clients use this cluster until the operator chooses another primary.
         if self._name == self._layout.primary:
             return
+        if self._absent:
+            self._plan.notes.append(f"Cannot check that {names_of(self._absent)} of the old source stays down. Repeat "
+                                    "the run when its machine is back, before you revoke it.")
+        for name in self._layout.clusters:
+            role = self._plan.statuses[name].standby_role
+            if self._layout.sources.get(name) == self._name and role not in ("", "primary"):
+                self._plan.notes.append(f"The standby {name} still follows {self._name}. {_NEW_START}")
         for host in self._hosts:
             if host.is_installed and (host.machine.is_enabled or host.machine.state not in ("inactive", "failed")):
                 host.steps.action = "retire"
@@ -119,7 +150,7 @@ class ClusterPlanner:
     def _create(self) -> None:
         plan = self._plan
         if absent := [member for member in self._absent if member.is_founder]:
-            plan.refusals.append(f"Creating {self._name} needs all of its machines. Make {names_of(absent)} reachable.")
+            plan.refusals.append(f"Creating {self._name} needs all of its machines. {plan.why_unreachable(absent)}")
         founders = [host for host in self._hosts if host.service.is_founder]
         if occupied := [host.service for host in founders if host.has_other_data]:
             self._require_consent_to_reuse(occupied)
@@ -127,9 +158,8 @@ class ClusterPlanner:
         snapshot = ""
         if source := self._layout.sources.get(self._name):
             if source in plan.retired:
-                plan.refusals.append(f"The source of {self._name} has been replaced by a standby. Revoke the members "
-                                     f"of {self._name}, and add them as a standby with a new name.")
-            first_start["QUORATE_RESTORE_FROM"] = SNAPSHOT_ON_MACHINE
+                plan.refusals.append(f"The source of {self._name} has been replaced by a standby. {_NEW_START}")
+            first_start["QUORATE_RESTORE_FROM"] = SNAPSHOT_FILE
             snapshot = str(self._layout.journal.folder / f"seed-{self._name}.db")
             # All founders must begin with the same snapshot.
             plan.seeds.append({"standby": self._name, "source": source, "path": snapshot,
@@ -158,7 +188,8 @@ class ClusterPlanner:
             if host.is_installed and host.machine.effective.get(STATE) != "existing":
                 host.steps.ends_founding = True
                 host.steps.words.append(f"set {STATE}=existing")
-            host.steps.has_leftovers = host.machine.awaits_first_start and host.machine.state == "active"
+            host.steps.has_leftovers = host.machine.state == "active" and (host.machine.awaits_first_start
+                                                                           or host.machine.has_snapshot)
             if self._plan_join(host):
                 joining.append(host)
             elif not host.has_own_data or host.machine.is_refused:
@@ -195,7 +226,9 @@ class ClusterPlanner:
         is_new = not is_voter and not (listed and listed["clientURLs"])
 
         if is_replaced and is_up and not begun:
-            plan.refusals.append(f"{member.name} is up, so it is not replaced. To replace it anyway, stop it first.")
+            obstacles = " ".join(self._status.obstacles_to_restart(member.name))
+            plan.refusals.append(f"{member.name} is up, so it is not replaced. " + (
+                f"Do not stop it now: {obstacles}" if obstacles else "To replace it anyway, stop it first."))
             return False
         if is_replaced and not is_up:
             plan.require_consent(member.name, f"{member.name} would be removed from the cluster, and any data on its "
@@ -230,11 +263,14 @@ class ClusterPlanner:
     def _explain_loss(self, lost: list[Service]) -> None:
         if self._status.has_quorum or 2 * len(lost) < len(self._members):
             cure = f"Once the others serve, run replace.yml with -e quorate_replace={lost[0].name}"
+        elif self._name != self._layout.primary:
+            cure = f"This standby has lost its majority. {_NEW_START}"
         elif survivors := [host.service for host in self._hosts if host.service not in lost] + self._absent:
             cure = (f"The majority is lost. Put their data back, or recover from {names_of(survivors)} as {_RECOVERY} "
                     "describes. Then add each of the others with replace.yml.")
         else:
-            cure = "Put their data back, or restore a snapshot with restore.yml."
+            cure = ("Put their data back, or restore a snapshot with restore.yml. A new, empty cluster needs a new "
+                    "folder from `quoratectl setup --dir`.")
         self._plan.failures.append(f"The data of {names_of(lost)} is missing. Empty members are not started, because "
                                    f"they could form a second cluster. {cure}")
 
@@ -243,7 +279,9 @@ class ClusterPlanner:
             return str((self._status.named(host.service.name) or {}).get("role"))
         plan = self._plan
         held = []
-        for host in sorted(running, key=lambda host: role_of(host) == "leader"):
+        # A sick member comes first, since it would hold up the others' turns, and the leader last.
+        for host in sorted(running,
+                           key=lambda host: (self._status.is_up(host.service.name), role_of(host) == "leader")):
             if not host.steps.needs_restart:
                 _keep_running(host)
             elif missing and role_of(host) != "learner":
@@ -253,9 +291,10 @@ class ClusterPlanner:
                 host.steps.words.append("restart in its turn, with " + ", ".join(host.reasons_to_restart))
                 plan.turns.append(host.service.host)
         if held:
-            plan.failures.append(f"{names_of(held)} must restart, which waits for {names_of(missing)}. Repair or "
-                                 "replace that member, and repeat the run.")
-        voters = [host for host in self._hosts if host.steps.action == "join" or role_of(host) != "learner"]
-        if len(voters) < 3 and any(host.steps.action == "restart" for host in voters):
+            plan.failures.append(f"{names_of(held)} must restart, which waits for {names_of(missing)}. Repeat the run "
+                                 "with all machines, once each member works or has been replaced.")
+        voters = {listed["name"] for listed in self._status.members if listed["role"] != "learner"}
+        voters |= {host.service.name for host in self._hosts if host.steps.action == "join" or not self._status.members}
+        if len(voters) < 3 and any(host.steps.action == "restart" and host.service.name in voters for host in running):
             plan.require_consent("downtime", f"{self._name} has fewer than three voters, so it serves no requests "
                                  "while one restarts.")

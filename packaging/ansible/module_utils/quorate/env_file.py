@@ -13,7 +13,7 @@ from dataclasses import dataclass
 BEGIN = "# BEGIN settings from the inventory. Put your own lines outside of this block."
 END = "# END settings from the inventory, "
 # These count only at a member's first start. The manual's steps edit them in place.
-INITIAL = "ETCD_INITIAL_"
+INITIAL = tuple(f"ETCD_INITIAL_{name}" for name in ("CLUSTER", "CLUSTER_STATE", "CLUSTER_TOKEN", "ADVERTISE_PEER_URLS"))
 
 NAME = r"[A-Za-z_][A-Za-z0-9_]*"
 _QUOTED = r"""'[^']*'|"(?:[^"\\]|\\.)*\""""
@@ -51,7 +51,7 @@ def _values(entries: list[Entry]) -> dict[str, str]:
 
 
 def _digest(values: dict[str, str]) -> str:
-    lasting = {name: value for name, value in values.items() if not name.startswith(INITIAL)}
+    lasting = {name: value for name, value in values.items() if name not in INITIAL}
     return hashlib.sha256(json.dumps(lasting, sort_keys=True).encode()).hexdigest()[:12]
 
 
@@ -81,5 +81,5 @@ class EnvFile:
 
     def with_block(self, block: dict[str, str], absorbed: list[str]) -> str:
         """Returns the text with that block at its end, and without the operator's lines for the `absorbed` names."""
-        text = "".join(entry.text for entry in self._own if entry.name not in absorbed).rstrip("\r\n")
+        text = "".join(entry.text for entry in self._own if entry.name not in (*absorbed, *INITIAL)).rstrip("\r\n")
         return (text + "\n\n" if text else "") + f"{BEGIN}\n{format_lines(block)}{END}{_digest(block)}\n"

@@ -20,6 +20,10 @@ _LIMITS = "limits.toml"
 _DELIVERED_ONCE = ("root-password", "backup.key")
 
 
+def _numbers_of(version: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", version)]
+
+
 @dataclass
 class Steps:
     """What the tasks do on one machine. Each empty field is a step that is left out."""
@@ -36,6 +40,8 @@ class Steps:
     files: list[dict[str, str]] = field(default_factory=list)
     retire: list[dict[str, str]] = field(default_factory=list)
     first_files: list[dict[str, str]] = field(default_factory=list)  # all of them, for a new installation
+    limits: str = ""  # the path of a new limits.toml
+    limits_record: str = ""  # the new text of LIMITS_RECORD
     ends_founding: bool = False  # ETCD_INITIAL_CLUSTER_STATE becomes "existing"
     has_leftovers: bool = False  # of a first start
 
@@ -64,6 +70,7 @@ class Host:
         self.service, self.machine = service, Machine(**inputs["facts"])
         self.steps = Steps(service.name, service.cluster)
         self.reasons_to_restart: list[str] = []
+        self.is_downgrade = False
         self._layout, self._inputs = layout, inputs
         self._folder = layout.read_folder(service)
         text = self._folder.pop(f"{service.unit}.env", b"").decode("utf-8-sig", errors="replace")
@@ -72,8 +79,9 @@ class Host:
             raise Refusal(f"Its folder lacks {service.unit}.env. Restore that from a copy.")
 
         # Whether the machine has this very service, and not nothing or a member of another cluster.
-        identity = ("ETCD_NAME", "ETCD_INITIAL_CLUSTER_TOKEN") if service.cluster else ("ETCDCTL_CERT",)
-        self.is_installed = all(self.machine.effective.get(name) == self.from_setup.get(name) for name in identity)
+        key, token = "ETCD_NAME" if service.cluster else "ETCDCTL_CERT", "ETCD_INITIAL_CLUSTER_TOKEN"
+        self.is_installed = (self.machine.effective.get(key) == self.from_setup.get(key)
+                             and self.machine.effective.get(token) in (None, self.from_setup.get(token)))
         self.has_own_data = self.machine.has_data and self.is_installed
         self.has_other_data = self.machine.has_data and not self.is_installed
 
@@ -84,10 +92,11 @@ class Host:
         def bundles(texts: dict[str, str]) -> list[dict[str, str]]:
             return [{"name": name, "content": text} for name, text in texts.items()]
         steps = self.steps
-        names = delivery.renewals + (delivery.reissues if may_reissue else []) + self._other_files()
+        names = delivery.renewals + (delivery.reissues if may_reissue else [])
+        names += [name for name in _DELIVERED_ONCE if name in self._folder and name not in self.machine.digests]
         files = [{"name": name, "src": str(self._layout.folder / self.service.folder / name)} for name in names]
-        if _LIMITS in names:
-            files.append({"name": LIMITS_RECORD, "content": digest(self._folder[_LIMITS])})
+        if _LIMITS in self._folder:
+            self._plan_limits()
         if not self.is_installed:
             steps.first_files = bundles(delivery.trust) + files
             return
@@ -98,17 +107,17 @@ class Host:
             if delivered:
                 steps.words.append(f"{verb} {', '.join(delivered)}")
 
-    def _other_files(self) -> list[str]:
-        names = [name for name in _DELIVERED_ONCE if name in self._folder and name not in self.machine.digests]
-        if _LIMITS in self._folder:
-            limits = self._folder[_LIMITS]
-            delivered = self.machine.public_texts.get(LIMITS_RECORD)
-            is_missing = _LIMITS not in self.machine.digests
-            is_wanted = is_missing or bool(delivered) or has_settings(limits)
-            if is_wanted and self._may_replace(_LIMITS, self.machine.digests.get(_LIMITS), digest(limits), delivered,
-                                               not self.machine.has_limits, "the one in the member's folder"):
-                names.append(_LIMITS)
-        return names
+    def _plan_limits(self) -> None:
+        limits, present = self._folder[_LIMITS], self.machine.digests.get(_LIMITS)
+        delivered = self.machine.public_texts.get(LIMITS_RECORD)
+        if present and not delivered and not has_settings(limits):
+            return  # only the machine's may have been edited
+        if self._may_replace(_LIMITS, present, digest(limits), delivered, not self.machine.has_limits,
+                             "the one in the member's folder"):
+            self.steps.limits = str(self._layout.folder / self.service.folder / _LIMITS)
+            self.steps.words += [f"deliver {_LIMITS}"] if self.is_installed else []
+        if (self.steps.limits or present == digest(limits)) and delivered != digest(limits):
+            self.steps.limits_record = digest(limits)
 
     @staticmethod
     def _may_replace(file: str, present: str | None, wanted: str, delivered: str | None, is_pristine: bool,
@@ -170,6 +179,7 @@ class Host:
         if not path.is_file():
             raise Refusal(f"There is no file {path}. Correct quorate_package.")
         steps.package = str(path)
+        self.is_downgrade = _numbers_of(version) < _numbers_of(machine.version)
         self.reasons_to_restart.append(f"version {version}")
 
     def _plan_directories(self) -> None:
@@ -181,8 +191,7 @@ class Host:
             if self.machine.has_data and directory != before.get(name, ""):
                 raise Refusal(f"Its data would stay behind, because {name} changes. Stop the member, move the data, "
                               "and set that variable in /etc/default/quorate as well.")
-            if directory != before.get(name, "") and not Path(directory or DEFAULT_DATA_DIR).is_relative_to(
-                    DEFAULT_DATA_DIR):
+            if directory and not any(map(Path(directory).is_relative_to, [DEFAULT_DATA_DIR, *self.machine.writable])):
                 self.steps.directories.append(directory)
 
     def _plan_plugins(self, plugins: str) -> None:

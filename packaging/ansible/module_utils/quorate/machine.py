@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 # The variables of a first start, which make a member found a cluster, join one or restore a snapshot. systemd deletes
 # this file once the member serves, and so does a reboot. Every other start has ETCD_INITIAL_CLUSTER_STATE=existing.
 FIRST_START_FILE = "/run/quorate-first-start.env"
+SNAPSHOT_FILE = "/var/backups/quorate-first-start.db"
 # Has the digest of the limits.toml that the playbooks delivered last.
 LIMITS_RECORD = ".limits.toml.sha256"
 DEFAULT_DATA_DIR = "/var/lib/quorate"
@@ -32,10 +33,12 @@ class Machine:
     state: str = "inactive"  # systemd's ActiveState
     is_enabled: bool = False
     unit_values: dict[str, str] = field(default_factory=dict)  # from Environment=
+    writable: list[str] = field(default_factory=list)  # from ReadWritePaths=
     unsupported: str = ""  # a change of the unit that hides settings from the playbooks
     running_values: dict[str, str] | None = None  # the environment of its process
     runs_old_program: bool = False
     awaits_first_start: bool = False
+    has_snapshot: bool = False
 
     # Its file in /etc/default; see EnvFile
     has_block: bool = False

@@ -39,6 +39,7 @@ class Plan:
         self.layout, self.statuses, self.request = layout, statuses, request
         self.refusals: list[str] = []
         self.failures: list[str] = []
+        self.notes: list[str] = []
         self.turns: list[str] = []  # the hosts that join or restart, in order
         self.clusters: list[str] = []  # that are expected to serve afterwards
         self.founded: list[str] = []
@@ -50,7 +51,7 @@ class Plan:
         self.hosts: dict[Service, Host] = {}
         self.unreachable: dict[Service, str] = {}
         for service in layout.services:
-            given = inputs.get(service.host, {"error": "it is not part of this run"})
+            given = inputs.get(service.host, {"error": "--limit excludes it"})
             if given.get("error"):
                 self.unreachable[service] = given["error"]
                 continue
@@ -66,6 +67,14 @@ class Plan:
             yield
         except Refusal as refusal:
             self.refusals.append(f"{service.name}: {refusal}")
+
+    def why_unreachable(self, services: list[Service]) -> str:
+        return " ".join(f"{service.name}: {self.unreachable[service]}" for service in services)
+
+    def require_consent_to_downgrade(self) -> None:
+        if older := [service for service, host in self.hosts.items() if host.is_downgrade]:
+            self.require_consent("downgrade", f"quorate_package is older than what {names_of(older)} runs. Correct it, "
+                                 "or read \"Going back\" in docs/operate/upgrading.md.")
 
     def hosts_of(self, cluster: str) -> list[Host]:
         return [host for service, host in self.hosts.items() if service.cluster == cluster]
@@ -84,9 +93,16 @@ class Plan:
             host.is_installed and host.machine.effective.get(STANDBY_NAMES[0]) == "" for host in self.hosts_of(cluster))
 
     def _is_promoted(self, cluster: str) -> bool:
+        if role := self.statuses[cluster].standby_role:
+            return role == "primary"
         entry = self.layout.journal.read(f"cluster-{cluster}") or {}
-        return (self.statuses[cluster].standby_role == "primary" or self._has_left_its_source(cluster)
-                or bool(entry.get("is_promoted")))
+        return self._has_left_its_source(cluster) or bool(entry.get("is_promoted"))
+
+    def may_be_replaced(self, cluster: str) -> bool:
+        """Whether the operator has made its standby the primary, and nobody says whether that has been promoted."""
+        primary = self.layout.primary
+        return (cluster in self.layout.sources_of(primary) and cluster not in self.retired
+                and not self.statuses.get(primary, Status()).standby_role)
 
     def journal_entries(self) -> dict[str, dict[str, Any]]:
         """What must be remembered even if all machines of a cluster are lost."""

@@ -10,8 +10,8 @@ import os
 import re
 from typing import Any
 
-from .deploy import SNAPSHOT_ON_MACHINE
-from .plan import MEMBER_LIST, STANDBY_NAMES, STATE, Plan, names_of
+from .machine import SNAPSHOT_FILE
+from .plan import MEMBER_LIST, STANDBY_NAMES, STATE, Plan
 from .refusal import Refusal
 from .settings import RESTORE_NAMES
 
@@ -44,9 +44,13 @@ def plan_restore(plan: Plan) -> None:
     if plan.statuses[cluster].standby_role not in ("", "primary"):
         raise Refusal(f"{cluster} is still a standby, which is never restored. Promote it, or make its source the "
                       "primary again with `quoratectl setup --primary`.")
+    source = layout.sources.get(cluster, "")
+    if source in plan.statuses and plan.may_be_replaced(source) and plan.statuses[source].has_quorum:
+        raise Refusal(f"{cluster} may still be a standby, and its source {source} runs. If {cluster} was promoted, stop "
+                      f"{source}. Otherwise run `quoratectl setup --primary={source}`.")
     if absent := [member for member in layout.members_of(cluster) if member in plan.unreachable]:
-        raise Refusal(f"A restore needs all machines of {cluster}. Make {names_of(absent)} reachable, or give a lost "
-                      "member another machine with `quoratectl setup --revoke=NAME` and `quoratectl setup NAME=HOST`.")
+        raise Refusal(f"A restore needs all machines of {cluster}. Give a lost member another machine with `quoratectl "
+                      f"setup --revoke=NAME` and `quoratectl setup NAME=HOST`. {plan.why_unreachable(absent)}")
     plan.restore = entry = _identify(plan)
     plan.require_consent(cluster, f"All members of {cluster} would stop, and their data would be moved aside. Writes "
                          "that the snapshot lacks are then undone.")
@@ -54,7 +58,7 @@ def plan_restore(plan: Plan) -> None:
     decided: dict[str, str | None] = {STATE: "existing", MEMBER_LIST: entry["members"], **dict.fromkeys(RESTORE_NAMES)}
     if cluster in layout.sources:
         decided.update(dict.fromkeys(STANDBY_NAMES, ""))
-    first_start = {STATE: "new", "QUORATE_RESTORE_FROM": SNAPSHOT_ON_MACHINE}
+    first_start = {STATE: "new", "QUORATE_RESTORE_FROM": SNAPSHOT_FILE}
     if entry["bump"]:
         first_start.update(QUORATE_BUMP_REVISION=str(entry["bump"]), QUORATE_MARK_COMPACTED="true")
     hosts = plan.hosts_of(cluster)
@@ -63,12 +67,15 @@ def plan_restore(plan: Plan) -> None:
         with plan.about(host.service):
             host.plan_installation(decided)
         steps.action = "start"
-        if entry["aside"] in host.machine.old_data and host.machine.has_data:
+        has_moved = entry["aside"] in host.machine.old_data
+        if has_moved and host.machine.has_data and not host.machine.is_refused:
             steps.words.append("keep the restored data, and start")
             continue
-        steps.stops_first, steps.aside = True, entry["aside"]
+        # After a reboot, a start that the others have refused may have left files.
+        steps.stops_first, steps.aside = True, plan.aside if has_moved and host.machine.has_data else entry["aside"]
         steps.snapshot, steps.first_start = entry["snapshot"], first_start
         steps.words.append(f"rehearse, stop, move the data aside to {steps.aside}, and restore {steps.snapshot}")
+    plan.require_consent_to_downgrade()
     plan.plan_files(hosts, absent=[])
     for host in hosts:
         host.steps.retire = []  # that stage needs the other machines too

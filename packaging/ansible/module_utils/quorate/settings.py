@@ -37,7 +37,7 @@ class Settings:
 
 
 def _is_for_one_start(name: str) -> bool:
-    return name.startswith(INITIAL) or name in (*RESTORE_NAMES, _FORCE)
+    return name in (*INITIAL, *RESTORE_NAMES, _FORCE)
 
 
 def describe(name: str, value: str | None) -> str:
@@ -45,7 +45,8 @@ def describe(name: str, value: str | None) -> str:
         return "plugins.toml"
     if not value:
         return f"no {name}"
-    is_secret = re.search("PASSWORD|SECRET|TOKEN|KEY", name) and not name.endswith("_FILE")
+    has_secret_name = re.search("PASSWORD|SECRET|TOKEN|KEY|_USER$", name) and not name.endswith("_FILE")
+    is_secret = has_secret_name or re.search(":[^/]*@", value)  # as in a proxy's URL
     return f"{name}={'(hidden)' if is_secret else value}"
 
 
@@ -73,7 +74,7 @@ def merge(from_setup: dict[str, str], variables: dict[str, str | None], decided:
     absorbed, conflicts = [], []
     for name, value in machine.own_values.items():
         is_unedited = is_takeover and value == from_setup.get(name)
-        if name in decided or name.startswith(INITIAL) or is_unedited or value == wanted.get(name):
+        if name in decided or name in INITIAL or is_unedited or value == wanted.get(name):
             absorbed.append(name)
         elif name in _SUGGESTIONS and name not in variables:
             wanted.pop(name, None)
@@ -83,7 +84,7 @@ def merge(from_setup: dict[str, str], variables: dict[str, str | None], decided:
     # A line that the operator has deleted is an edit too.
     if is_takeover or (machine.has_block and not machine.block):
         conflicts += [f"{file} lacks {describe(name, wanted[name])}." for name in from_setup
-                      if wanted.get(name) and name not in {*machine.own_values, *variables, *decided}]
+                      if wanted.get(name) and name not in {*machine.own_values, *variables, *decided, *INITIAL}]
     if conflicts:
         raise Refusal(" ".join(conflicts) + " Make them agree: edit that file, or set the variable in variables.yml, "
                       "where null leaves it out.")
