@@ -46,8 +46,8 @@ def plan_restore(plan: Plan) -> None:
                       "primary again with `quoratectl setup --primary`.")
     source = layout.sources.get(cluster, "")
     if source in plan.statuses and plan.may_be_replaced(source) and plan.statuses[source].has_quorum:
-        raise Refusal(f"{cluster} may still be a standby, and its source {source} runs. If {cluster} was promoted, stop "
-                      f"{source}. Otherwise run `quoratectl setup --primary={source}`.")
+        raise Refusal(f"{cluster} may still be a standby, and its source {source} runs. If {cluster} was promoted, "
+                      f"stop {source}. Otherwise run `quoratectl setup --primary={source}`.")
     if absent := [member for member in layout.members_of(cluster) if member in plan.unreachable]:
         raise Refusal(f"A restore needs all machines of {cluster}. Give a lost member another machine with `quoratectl "
                       f"setup --revoke=NAME` and `quoratectl setup NAME=HOST`. {plan.why_unreachable(absent)}")
