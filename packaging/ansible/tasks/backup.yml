@@ -13,21 +13,18 @@
 - name: Install the settings
   ansible.builtin.import_tasks: update.yml
 
-- name: Start the backup service
-  ansible.builtin.systemd:
-    name: quorate-backup
-    state: restarted
-
-# It does not notify systemd, and exits at once if it cannot use its flags.
-- name: Give it time to read its settings
-  ansible.builtin.wait_for:
-    timeout: 3
-
-- name: Check that the backup service runs
+- name: Run the backup service
   block:
-    - name: Ask systemd # noqa: command-instead-of-module
-      ansible.builtin.command: systemctl is-active quorate-backup
-      changed_when: false
+    # It does not notify systemd, which starts it again when it exits. So one process must last for some seconds.
+    - name: Start the backup service # noqa: command-instead-of-module
+      ansible.builtin.shell: |
+        set -e
+        systemctl restart quorate-backup
+        first=$(systemctl show --value --property=MainPID quorate-backup)
+        sleep 4
+        test "$first" != 0
+        test "$first" = "$(systemctl show --value --property=MainPID quorate-backup)"
+      changed_when: true
   rescue:
     - name: Read its log
       ansible.builtin.command: journalctl --unit=quorate-backup --identifier=quoratectl --lines=3 --output=cat --quiet
