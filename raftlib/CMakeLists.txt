@@ -3,7 +3,6 @@
 quorate_part(raft LIBRARY)
 set(core ${PROJECT_SOURCE_DIR}/core/src)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*.cc ${core}/raft/*.cc)
-list(REMOVE_ITEM sources ${core}/raft/invariants.cc)
 add_library(quorate_raft STATIC ${sources} ${core}/base/assert.cc ${core}/base/crc32c.cc ${core}/peer/frame.cc
   ${core}/wire/primitive.cc ${core}/wire/writer.cc)
 target_include_directories(quorate_raft PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>

@@ -74,7 +74,7 @@ quorate_add_test_library(quorate_test_clients GRPC_PCH SOURCES e2e/ctl_script.cc
   LIBRARIES quorate_test_server)
 quorate_add_test_library(quorate_test_link SOURCES faults/bad_link.cc)
 quorate_add_test_library(quorate_test_mvcc SOURCES mvcc/fault_engine.cc mvcc/model.cc)
-quorate_add_test_library(quorate_test_raft OPTIMISED SOURCES raft/node.cc)
+quorate_add_test_library(quorate_test_raft OPTIMISED SOURCES raft/invariants.cc raft/node.cc)
 quorate_add_test_library(quorate_test_sites OPTIMISED SOURCES sim/sites.cc)
 quorate_add_test_library(quorate_test_pki SOURCES tls/arrangements.cc tls/pki.cc
   LIBRARIES OpenSSL::SSL OpenSSL::Crypto)

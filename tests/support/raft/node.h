@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "raft/invariants.h"
 #include "raft/raft.h"
+#include "support/raft/invariants.h"
 
 namespace quorate::raft::testing {
 

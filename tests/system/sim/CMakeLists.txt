@@ -3,4 +3,4 @@ quorate_add_tests(sim OPTIMISED SHARDS 2 TIMEOUT 2000 DEPENDS storage-memory tra
 foreach(name clock_gettime gettimeofday time getrandom _Znwm _ZdlPv _ZdlPvm)
   target_link_options(test_sim PRIVATE LINKER:--export-dynamic-symbol=${name})
 endforeach()
-target_link_libraries(test_sim PRIVATE quorate_test_sites)
+target_link_libraries(test_sim PRIVATE quorate_test_raft quorate_test_sites)

@@ -1,5 +1,5 @@
-// What consensus owes beyond raft/invariants.h, which sees one life of a member at a time: over restarts,
-// over time, and to the server that it serves.
+// What consensus owes beyond support/raft/invariants.h, which sees one life of a member at a time: over
+// restarts, over time, and to the server that it serves.
 #pragma once
 
 #include <cstdint>

@@ -9,9 +9,9 @@
 #include "consensus.h"
 #include "nemesis.h"
 #include "no_clocks.h"
-#include "raft/invariants.h"
 #include "resources.h"
 #include "server/server.h"
+#include "support/raft/invariants.h"
 #include "v2_load.h"
 
 namespace quorate::sim {

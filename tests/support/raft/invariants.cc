@@ -1,4 +1,4 @@
-#include "raft/invariants.h"
+#include "support/raft/invariants.h"
 
 namespace quorate::raft {
 namespace {
