@@ -74,7 +74,6 @@ void FakeConnection::send(plugin::View<plugin::Buffer> bytes) noexcept {
     outgoing_.emplace_back(b.empty() ? "" : b.chars(), b.size());
     record("send", 0, outgoing_.back());
     outgoing_size_ += b.size();
-    if (b.size() >= 4096) shared_bytes_ += b.size();
   }
   if (limits_.send_mark != 0 && outgoing_size_ > limits_.send_mark / 2) above_mark_ = true;
 }

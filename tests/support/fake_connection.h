@@ -74,7 +74,6 @@ class FakeConnection final : public plugin::Counted<plugin::Connection>, private
   const std::string& failure() const { return failure_; }
   uint64_t armed() const { return armed_; }
   uint64_t sends() const { return sends_; }
-  uint64_t shared_bytes() const { return shared_bytes_; }  // sent in buffers that someone else holds too
   // It has the real account, in a pool of its own. At first nothing is limited.
   flow::Account& account() { return *account_; }
   const flow::BufferPool& pool() const { return *pool_; }
@@ -116,7 +115,6 @@ class FakeConnection final : public plugin::Counted<plugin::Connection>, private
   std::string failure_;
   uint64_t armed_ = 0;
   uint64_t sends_ = 0;
-  uint64_t shared_bytes_ = 0;
   int64_t charged_ = 0;  // by charge()
   uint64_t open_calls_ = 0;
   mutable int64_t peak_charge_ = 0;

@@ -143,11 +143,6 @@ RpcError unknown_method(std::string_view path) {
   return unimplemented("unknown service " + service);
 }
 
-RpcError message_too_large(uint64_t size, uint64_t limit) {
-  return {GrpcCode::kResourceExhausted, "grpc: received message larger than max (" + std::to_string(size) +
-                                            " vs. " + std::to_string(limit) + ")"};
-}
-
 RpcError undecodable_request(std::string_view why) {
   return {GrpcCode::kInternal, "grpc: error unmarshalling request: " + std::string(why)};
 }

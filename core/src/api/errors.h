@@ -132,20 +132,14 @@ std::string to_string(const RpcError& error);
 RpcError untranslated(std::string_view text);
 inline constexpr std::string_view kLeaderTransferTooLong =
     "etcdserver: request timed out, leader transfer took too long";
-inline constexpr std::string_view kUnknownMethod = "etcdserver: unknown method";
-inline constexpr std::string_view kNotPrimaryLessor = "not a primary lessor";
 inline constexpr std::string_view kNoPasswordUser =
     "auth: authentication failed, password was given for no password user";
-inline constexpr std::string_view kNotElectionLeader = "election: not leader";
-inline constexpr std::string_view kNoElectionLeader = "election: no leader";
-inline constexpr std::string_view kLeaderFieldMissing = "\"leader\" field must be provided";
 
 // The call's own end, as gRPC words it, without `etcdserver: `.
 RpcError context_deadline_exceeded();
 // A path nobody serves: `unknown method Foo for service etcdserverpb.KV` or `unknown service
 // etcdserverpb.Foo`.
 RpcError unknown_method(std::string_view path);
-RpcError message_too_large(uint64_t size, uint64_t limit);
 // A request that is not the message it should be; `why` from wire::text_of(). A stream's messages have a text
 // of their own.
 RpcError undecodable_request(std::string_view why);

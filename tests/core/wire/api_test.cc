@@ -109,7 +109,6 @@ TEST(Errors, OnTheWire) {
   EXPECT_EQ(rpc_error(Error::kMemberNotEnoughStarted).grpc_code, GrpcCode::kUnknown);
   EXPECT_EQ(to_string(rpc_error(Error::kPermissionDenied)),
             "rpc error: code = PermissionDenied desc = etcdserver: permission denied");
-  EXPECT_EQ(message_too_large(5, 4).text, "grpc: received message larger than max (5 vs. 4)");
   EXPECT_EQ(unknown_method("/etcdserverpb.KV/Foo").text, "unknown method Foo for service etcdserverpb.KV");
   EXPECT_EQ(unknown_method("/a.b.C/Foo").text, "unknown service a.b.C");
   EXPECT_LT(unknown_method("/etcdserverpb.KV/" + std::string(7000, 'x')).text.size(), 400u);

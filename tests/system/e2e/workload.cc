@@ -23,11 +23,6 @@ void Ledger::attempt(const std::string& key, const std::string& value) {
   keys_[key].attempt = value;
 }
 
-void Ledger::withdraw(const std::string& key) {
-  std::lock_guard lock(mutex_);
-  keys_[key].unknown = false;
-}
-
 std::map<std::string, KnownKey> Ledger::keys() {
   std::lock_guard lock(mutex_);
   return keys_;

@@ -30,7 +30,6 @@ class Ledger {
  public:
   void acknowledge(const std::string& key, const std::string& value, int64_t revision);
   void attempt(const std::string& key, const std::string& value);
-  void withdraw(const std::string& key);  // refused: it did not happen
   std::map<std::string, KnownKey> keys();
   int64_t highest_revision();
   uint64_t acknowledged();
