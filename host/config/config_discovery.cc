@@ -10,12 +10,6 @@ using plugin::Status;
 
 Status invalid(const std::string& text) { return Status(plugin::Code::kInvalid, text); }
 
-std::string joined(const std::vector<std::string>& texts) {
-  std::string all;
-  for (const std::string& text : texts) all += (all.empty() ? "" : ",") + text;
-  return all;
-}
-
 // A member whose host name does not resolve yet stays in the list. If it were left out, this member would
 // found another cluster than the others.
 Status members_of(const Config& config, const SrvQuery& query, const std::vector<std::string>& urls,
@@ -35,10 +29,10 @@ Status members_of(const Config& config, const SrvQuery& query, const std::vector
   const std::string advertised = "--initial-advertise-peer-urls=" + config.advertise_peer[0].text;
   if (own.size() > 1)
     return invalid("several SRV records for " + query.names() + " lead to " + advertised + " (" +
-                   joined(own) + "); keep one record for each member");
+                   join_list(own) + "); keep one record for each member");
   if (!own.empty()) return {};
   return invalid("cannot find local etcd member " + in_quotes(config.node.name) +
-                 " in SRV records: those for " + query.names() + " list " + joined(urls) +
+                 " in SRV records: those for " + query.names() + " list " + join_list(urls) +
                  ", and none has the scheme, address and port of " + advertised +
                  (unresolved.empty() ? "; add its record, or correct that flag"
                                      : "; the host name " + in_quotes(unresolved) + " does not resolve"));
@@ -64,7 +58,7 @@ Status discover(Config* config, LogSink* log, const DiscoveryLookups& lookups) {
     log->write(is_alone ? LogLevel::kWarn : LogLevel::kInfo, "host/main",
                is_alone ? "DNS lists only this member, which forms a cluster of its own"
                         : "got the initial cluster from DNS",
-               json_fields({{"records", query.names()}, {"peer-urls", joined(urls)}}));
+               json_fields({{"records", query.names()}, {"peer-urls", join_list(urls)}}));
   for (const auto& [name, member_urls] : members)
     config->node.initial_cluster.emplace_back(name, texts_of(member_urls));
   config->initial_cluster = std::move(members);

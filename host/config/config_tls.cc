@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "host/config/flags_values.h"
+
 namespace quorate::host {
 namespace {
 
@@ -24,13 +26,6 @@ constexpr const char* kSwitches[] = {"client-cert-auth", "auto-tls", "peer-clien
 constexpr const char* kLists[] = {"client-cert-allowed-cn", "client-cert-allowed-hostname",
                                   "peer-cert-allowed-cn", "peer-cert-allowed-hostname", "cipher-suites"};
 
-std::string joined(const std::vector<std::string>& items) {
-  std::string text;
-  for (const std::string& item : items)
-    if (!item.empty()) text.append(text.empty() ? "" : ",").append(item);
-  return text;
-}
-
 std::string absolute(const std::string& path) {
   std::error_code error;
   const std::filesystem::path made = std::filesystem::absolute(path, error);
@@ -45,7 +40,7 @@ std::string hosts_of(std::vector<Url> urls, const std::vector<std::string>& adve
   for (const Url& url : urls)
     if (std::find(hosts.begin(), hosts.end(), url.server_name()) == hosts.end())
       hosts.push_back(url.server_name());
-  return joined(hosts);
+  return join_list(hosts);
 }
 
 void set_option(PluginChoice* choice, const std::string& name, const std::string& value) {
@@ -71,7 +66,7 @@ void add_tls_options(const Config& config, PluginsConfig* plugins) {
       if (!values.text(name).empty()) set_option(&choice, name, absolute(values.text(name)));
     for (const char* name : kSwitches)
       if (values.boolean(name)) set_option(&choice, name, "true");
-    for (const char* name : kLists) set_option(&choice, name, joined(values.list(name)));
+    for (const char* name : kLists) set_option(&choice, name, join_list(values.list(name)));
     for (const char* name : {"tls-min-version", "tls-max-version"})
       if (values.text(name) != flag_row(name).default_text) set_option(&choice, name, values.text(name));
     std::vector<Url> listen = config.listen_client;

@@ -87,6 +87,13 @@ std::vector<std::string> split_list(std::string_view text, char separator) {
   }
 }
 
+std::string join_list(const std::vector<std::string>& items) {
+  std::string text;
+  for (const std::string& item : items)
+    if (!item.empty()) text.append(text.empty() ? "" : ",").append(item);
+  return text;
+}
+
 std::string_view trimmed(std::string_view text) {
   constexpr char kBlanks[] = " \t\r\n";
   size_t begin = text.find_first_not_of(kBlanks);
