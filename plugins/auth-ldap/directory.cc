@@ -2,6 +2,7 @@
 
 #include <deque>
 
+#include "options.h"
 #include "quorate/plugin/json_string.h"
 
 namespace quorate::ldap {
@@ -227,12 +228,11 @@ Status Directory::log_in(std::string_view name, std::string_view password, User*
 }
 
 void Directory::warn(std::string_view message, std::string_view field, std::string_view value) const {
-  constexpr char kHex[] = "0123456789abcdef";
   std::string shown;
   for (const char c : value.substr(0, 1024)) {
     const auto byte = static_cast<uint8_t>(c);
     if (byte < ' ' || byte > '~' || c == '"' || c == '\\')
-      shown.append({'\\', kHex[byte >> 4], kHex[byte & 15]});  // \XX, as in a DN
+      append_hex_escape(c, &shown);
     else
       shown += c;
   }

@@ -144,15 +144,12 @@ Status set_option(const plugin::Option& option, plugin::HostServices* host, Opti
                  ", roles.ROLE, timeout-ms, cache-seconds, recheck-streams");
 }
 
-// Any byte may be written as \XX, both in a DN (RFC 4514) and in a filter (RFC 4515).
 void append_escaped(std::string_view value, std::string* out) {
-  constexpr char kHex[] = "0123456789abcdef";
   for (const char c : value) {
-    const auto byte = static_cast<uint8_t>(c);
     if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9'))
       out->push_back(c);
     else
-      out->append({'\\', kHex[byte >> 4], kHex[byte & 15]});
+      append_hex_escape(c, out);
   }
 }
 
@@ -177,6 +174,12 @@ Status check_complete(const Options& options) {
   if (options.roles_by_group.empty())
     return invalid("no group is mapped to a role, so nobody could log in; set roles.ROLE to a group's DN");
   return {};
+}
+
+void append_hex_escape(char c, std::string* out) {
+  constexpr char kHex[] = "0123456789abcdef";
+  const auto byte = static_cast<uint8_t>(c);
+  out->append({'\\', kHex[byte >> 4], kHex[byte & 15]});
 }
 
 std::string expand(std::string_view pattern, std::string_view user, std::string_view dn) {

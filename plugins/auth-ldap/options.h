@@ -33,6 +33,8 @@ plugin::Status parse_options(plugin::View<plugin::Option> given, plugin::HostSer
 // Checks that the options are complete and fit together.
 plugin::Status check_complete(const Options& options);
 
+// Appends the byte as \XX, which is valid both in a DN (RFC 4514) and in a filter (RFC 4515).
+void append_hex_escape(char c, std::string* out);
 // Replaces {user} and {dn} in a filter or DN. Whatever the values hold, each stays one attribute value.
 std::string expand(std::string_view pattern, std::string_view user, std::string_view dn = {});
 
