@@ -17,6 +17,7 @@
 #include "host/loop/loop.h"
 #include "host/plugins/plugins.h"
 #include "quorate/plugin/auth.h"
+#include "quorate/plugin/base64.h"
 #include "support/plugin_host.h"
 #include "support/tls/pki.h"
 
@@ -320,13 +321,8 @@ TEST_F(Backend, AnyErrorOfAnAuthorizerDenies) {
 using Jwt = Backend;
 
 std::string base64url(const std::string& bytes) {
-  std::string text(bytes.size() * 2 + 8, '\0');
-  text.resize(static_cast<size_t>(EVP_EncodeBlock(reinterpret_cast<uint8_t*>(text.data()),
-                                                  reinterpret_cast<const uint8_t*>(bytes.data()),
-                                                  static_cast<int>(bytes.size()))));
-  std::erase(text, '=');
-  std::replace(text.begin(), text.end(), '+', '-');
-  std::replace(text.begin(), text.end(), '/', '_');
+  std::string text;
+  plugin::append_base64(bytes, &text, plugin::Base64::kUrl);
   return text;
 }
 

@@ -3,16 +3,11 @@
 #include <algorithm>
 #include <set>
 
+#include "api/ids.h"
 #include "support/process_server/etcdctl.h"
 
 namespace quorate::test {
 namespace {
-
-std::string hex(uint64_t id) {
-  char text[17];
-  snprintf(text, sizeof text, "%lx", id);
-  return text;
-}
 
 class Runner {
  public:
@@ -26,7 +21,7 @@ class Runner {
       const std::string n = std::to_string(i + 1);
       const auto status = cluster.status(i, Millis(10000));
       if (!status) throw std::runtime_error("member " + n + " does not answer");
-      variables_.emplace_back("$ID" + n, hex(status->header().member_id()));
+      variables_.emplace_back("$ID" + n, api::to_hex(status->header().member_id()));
       variables_.emplace_back("$PEER" + n, cluster[i].peer_url());
       name(status->header().member_id(), "ID" + n);
       name(status->header().cluster_id(), "CLUSTER");
@@ -58,7 +53,7 @@ class Runner {
  private:
   void name(uint64_t id, const std::string& as) {
     names_.emplace_back(std::to_string(id), as);
-    names_.emplace_back(hex(id), as);
+    names_.emplace_back(api::to_hex(id), as);
   }
 
   // "Member 8e9e05c52164694d added to cluster …", the id padded to 16 places
