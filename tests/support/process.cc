@@ -33,6 +33,13 @@ TempDir::~TempDir() {
   if (env_or("QUORATE_KEEP", "").empty()) fs::remove_all(path_, ignored);
 }
 
+std::string TempDir::write(const std::string& name, std::string_view text) const {
+  std::string path = *this / name;
+  fs::create_directories(fs::path(path).parent_path());
+  write_text(path, text);
+  return path;
+}
+
 namespace {
 
 constexpr int kFirstPort = 13000, kPortsInRange = 500, kPortRanges = 39;

@@ -29,6 +29,8 @@ class TempDir {
   TempDir& operator=(const TempDir&) = delete;
   const std::string& path() const { return path_; }
   std::string operator/(std::string_view name) const { return path_ + "/" + std::string(name); }
+  // Writes a file below it, with any missing folders, and returns its path.
+  std::string write(const std::string& name, std::string_view text) const;
 
  private:
   std::string path_;

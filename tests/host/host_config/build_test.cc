@@ -3,7 +3,7 @@
 
 #include <cstdlib>
 
-#include "host/host_config/process.h"
+#include "support/process.h"
 
 namespace quorate::test::build {
 namespace {
@@ -15,12 +15,12 @@ class Configure : public testing::Test {
     const std::string command = "cmake -G Ninja -S '" + source + "' -B '" + (folder_ / "build") + "' " +
                                 flags + " >'" + (folder_ / "log") + "' 2>&1";
     const bool ok = std::system(command.c_str()) == 0;
-    log_ = read_file(folder_ / "log");
+    log_ = read_text(folder_ / "log");
     return ok;
   }
   static bool has(const std::string& text, const std::string& part) { return text.find(part) != text.npos; }
 
-  TempFolder folder_;
+  TempDir folder_;
   std::string log_;
 };
 
@@ -58,12 +58,12 @@ TEST_F(Configure, AProjectThatFetchesTheLibrariesNeedsNothingOfTheServer) {
 }
 
 TEST(Dev, RefusesOtherSystemsThanLinuxAndNamesTheDockerfile) {
-  const TempFolder folder;
+  const TempDir folder;
   const std::string command = "bash -c 'OSTYPE=darwin24; source \"$0\" run' '" QUORATE_SOURCE_DIR
                               "/dev' 2>'" +
                               (folder / "log") + "'";
   EXPECT_NE(std::system(command.c_str()), 0);
-  EXPECT_NE(read_file(folder / "log").find("Linux only. Here, use the Dockerfile"), std::string::npos);
+  EXPECT_NE(read_text(folder / "log").find("Linux only. Here, use the Dockerfile"), std::string::npos);
 }
 
 }  // namespace

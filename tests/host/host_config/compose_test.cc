@@ -4,7 +4,7 @@
 #include <filesystem>
 
 #include "host/config/config.h"
-#include "host/host_config/process.h"
+#include "support/process.h"
 
 namespace quorate::test::compose {
 namespace {
@@ -39,7 +39,7 @@ class ComposeFile : public testing::Test {
   static bool has(const std::string& text, const std::string& part) { return text.find(part) != text.npos; }
 
   static constexpr char kLost[] = "is lost when the container is removed";
-  TempFolder root_;
+  TempDir root_;
   std::string mounts_;
   host::Config config_;
   const std::string usual_ = std::filesystem::current_path() / "default.etcd";

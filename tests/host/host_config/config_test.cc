@@ -6,12 +6,12 @@
 
 #include <map>
 
-#include "host/host_config/process.h"
+#include "support/process.h"
 
 namespace quorate::host {
 namespace {
 
-using test::TempFolder;
+using test::TempDir;
 
 FlagError read(const std::vector<std::string>& arguments, Config* config,
                const Environment& environment = {}) {
@@ -620,7 +620,7 @@ tls-max-version: 'TLS1.3'
 )";
 
 TEST(Yaml, TheSampleOfEtcdIsTaken) {
-  TempFolder folder;
+  TempDir folder;
   Config config;
   const FlagError error = read({"--config-file", folder.write("etcd.conf.yml", kSample)}, &config);
   EXPECT_TRUE(error.ok()) << error.message;
@@ -634,7 +634,7 @@ constexpr char kLoaded[] =
     "ignored if provided";
 
 TEST(Yaml, ReplacesFlagsAndEnvironment) {
-  TempFolder folder;
+  TempDir folder;
   std::string file = folder.write("etcd.yaml", "name: from-file\nlisten-client-urls: http://127.0.0.1:9\n");
   for (bool by_environment : {false, true}) {
     std::vector<std::string> arguments = {"--name=from-flag", "--check-config", "--plugins=p.toml"};

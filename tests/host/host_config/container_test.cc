@@ -11,7 +11,7 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "host/host_config/process.h"
+#include "host/host_config/node_run.h"
 
 namespace quorate::test {
 namespace {
@@ -88,7 +88,7 @@ class Container : public testing::Test {
     return start(folder / "bin/quorate", node(more), as_user);
   }
 
-  TempFolder folder;
+  TempDir folder;
   std::string data = folder / "data";
 };
 
@@ -105,7 +105,7 @@ TEST_F(Container, AConfigMapIsAcceptedOnlyWhenMountedReadOnly) {
   });
   EXPECT_EQ(read_only.wait(), 0) << read_only.err();
   EXPECT_TRUE(has(read_only.err(), "\"file\":\"" + map + "/plugins.toml\",\"storage\":\"storage-memory\""));
-  const Result writable = run(arguments);
+  const Ended writable = run(arguments);
   EXPECT_EQ(writable.code, 1);
   EXPECT_TRUE(has(writable.err, map + " may be written by everyone; remove that permission"));
 }
@@ -261,7 +261,7 @@ while [ "$2" = quoratectl ] && [ -e hold ]; do sleep 0.02; done
     return start("/usr/bin/env", flags, false,
                  {{"PATH", folder / "tools:/usr/bin:/bin"}, {"QUORATE_PLUGINS", variable}});
   }
-  std::string targets() const { return read_file(folder / "targets"); }
+  std::string targets() const { return read_text(folder / "targets"); }
   std::vector<std::string> serving_flags() const {
     return {"--data-dir=" + data, "--listen-client-urls=unix://" + (folder / "client"),
             "--advertise-client-urls=unix://" + (folder / "client"),
@@ -300,7 +300,7 @@ TEST_F(DevRun, EndsTheBuildWithTheServer) {
   NodeRun process = dev_run(serving_flags());
   ASSERT_TRUE(process.wait_for(kReady)) << process.err();
   ASSERT_TRUE(wait_until(Millis(30'000), [&] { return has(targets(), "quoratectl"); }));
-  const std::string builder = "/proc/" + std::to_string(std::stoi(read_file(folder / "builder"))) + "/cwd";
+  const std::string builder = "/proc/" + std::to_string(std::stoi(read_text(folder / "builder"))) + "/cwd";
   ASSERT_TRUE(fs::exists(builder));
   ASSERT_EQ(kill(-process.pid(), SIGINT), 0);  // Ctrl-C reaches the whole process group
   process.wait();

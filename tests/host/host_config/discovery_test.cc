@@ -14,7 +14,7 @@
 #include <thread>
 
 #include "host/config/config_discovery.h"
-#include "host/host_config/process.h"
+#include "host/host_config/node_run.h"
 
 namespace quorate::host {
 namespace {
@@ -202,7 +202,7 @@ class WithNameServer : public testing::Test {
     return std::make_unique<NodeRun>(flags, NodeRun::Environment{{"SSL_CERT_FILE", folder / "peer.crt"}});
   }
 
-  test::TempFolder folder;
+  test::TempDir folder;
 };
 
 TEST_F(WithNameServer, ThreeMembersFormAClusterAndRestartWithoutIt) {
@@ -218,7 +218,7 @@ TEST_F(WithNameServer, ThreeMembersFormAClusterAndRestartWithoutIt) {
     for (const auto& process : members) ASSERT_TRUE(process->wait_for(kReady)) << process->err();
 
     Words arguments = {"gateway", "start", "--discovery-srv=kv.test", "--discovery-srv-name=x"};
-    const test::Result secure_only = test::run(arguments);
+    const test::Ended secure_only = test::run(arguments);
     EXPECT_EQ(secure_only.code, 1);
     EXPECT_TRUE(has(secure_only.err, "_etcd-client-ssl-x._tcp.kv.test"));
     arguments.emplace_back("--insecure-discovery");

@@ -4,13 +4,13 @@
 #include "host/config/config.h"
 #include "host/config/plugins_toml.h"
 #include "host/config/system_info.h"
-#include "host/host_config/process.h"
 #include "host/plugins/plugin_settings.h"
+#include "support/process.h"
 
 namespace quorate::host {
 namespace {
 
-using test::TempFolder;
+using test::TempDir;
 
 struct Outcome {
   Config config;
@@ -35,7 +35,7 @@ Outcome from_flags(const std::vector<std::string>& arguments, uint64_t memory_by
 }
 
 Outcome from_yaml(const std::string& text) {
-  const TempFolder folder;
+  const TempDir folder;
   return from_flags({"--config-file=" + folder.write("f.yaml", text)});
 }
 
@@ -303,7 +303,7 @@ TEST(LateName, IsAwaitedUntilTheTimeout) {
 }
 
 TEST(Cgroup, TheLowestLimitOfVersion2Counts) {
-  const TempFolder root;
+  const TempDir root;
   EXPECT_EQ(cgroup_memory_limit(root.path()), UINT64_MAX);
   root.write("proc/self/mountinfo", "30 24 0:26 / /sys/fs/cgroup rw shared:4 - cgroup2 cgroup2 rw\n");
   root.write("proc/self/cgroup", "0::/pod/container\n");
@@ -319,7 +319,7 @@ TEST(Cgroup, TheLowestLimitOfVersion2Counts) {
 }
 
 TEST(Cgroup, Version1IsReadWhereTheContainerSeesOnlyItsOwnGroup) {
-  const TempFolder root;
+  const TempDir root;
   root.write("proc/self/mountinfo",
              "31 24 0:27 /docker/1 /sys/fs/cgroup/cpu ro - cgroup cgroup rw,cpu\n"
              "32 24 0:28 /docker/1 /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n");
@@ -330,7 +330,7 @@ TEST(Cgroup, Version1IsReadWhereTheContainerSeesOnlyItsOwnGroup) {
 }
 
 TEST(Cgroup, Version1KnowsTheLimitOfAHiddenAncestor) {
-  const TempFolder root;
+  const TempDir root;
   root.write("proc/self/mountinfo", "32 24 0:28 /ecs/task/1 /memory ro - cgroup cgroup rw,memory\n");
   root.write("proc/self/cgroup", "4:memory:/ecs/task/1\n");
   root.write("memory/memory.limit_in_bytes", "9223372036854771712\n");
@@ -343,7 +343,7 @@ TEST(Cgroup, Version1KnowsTheLimitOfAHiddenAncestor) {
 }
 
 TEST(MemTotal, ReplacesALargerPhysicalSizeAndIsNoLimit) {
-  const TempFolder root;
+  const TempDir root;
   root.write("proc/meminfo", "MemTotal:         262144 kB\nMemFree:            1024 kB\n");
   EXPECT_EQ(available_memory(root.path()).bytes, 256u << 20);
   EXPECT_FALSE(available_memory(root.path()).is_limit);
@@ -358,7 +358,7 @@ TEST(MemTotal, ReplacesALargerPhysicalSizeAndIsNoLimit) {
 }
 
 TEST(MemTotal, IsIgnoredIfItIsLargerOrMalformed) {
-  const TempFolder root;
+  const TempDir root;
   const uint64_t physical = available_memory(root.path()).bytes;
   ASSERT_GT(physical, 0u);
   // In bytes, the second number wraps around to 1,024.
@@ -369,7 +369,7 @@ TEST(MemTotal, IsIgnoredIfItIsLargerOrMalformed) {
 }
 
 TEST(Cgroup, TheCpuQuotaIsRoundedUp) {
-  const TempFolder root;
+  const TempDir root;
   root.write(
       "proc/self/mountinfo",
       "30 24 0:26 / /v2 rw - cgroup2 cgroup2 rw\n31 24 0:27 / /v1 rw - cgroup cgroup rw,cpu,cpuacct\n");

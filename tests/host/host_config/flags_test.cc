@@ -6,7 +6,7 @@
 
 #include "host/config/config.h"
 #include "host/config/flags_parse.h"
-#include "host/host_config/process.h"
+#include "support/process.h"
 
 namespace quorate::host {
 namespace {
@@ -82,7 +82,7 @@ TEST(Table, IsDocumented) {
     std::ofstream(kFile) << flags_document();
     GTEST_SKIP() << "wrote " << kFile;
   }
-  EXPECT_EQ(test::read_file(kFile), flags_document()) << "generate it anew: QUORATE_WRITE_DOCS=1";
+  EXPECT_EQ(test::read_text(kFile), flags_document()) << "generate it anew: QUORATE_WRITE_DOCS=1";
   std::string help = help_text();
   for (const FlagRow& row : kFlags) {
     bool is_shown = help.find("  --" + std::string(row.name) + " '") != std::string::npos;

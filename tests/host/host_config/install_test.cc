@@ -4,21 +4,21 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "host/host_config/process.h"
+#include "support/process.h"
 
 namespace quorate::test {
 namespace {
 
 TEST(Install, APrefixMayBeMoved) {
-  TempFolder folder;
+  TempDir folder;
   const std::string first = folder / "first", moved = folder / "moved", out = folder / "out";
   const std::string install = "cmake --install '" QUORATE_BINARY_DIR "' --prefix '" + first + "' >/dev/null";
   ASSERT_EQ(std::system(install.c_str()), 0);
   std::filesystem::rename(first, moved);
   const std::string check =
       "'" + moved + "/bin/quorate' --check-config --data-dir='" + (folder / "data") + "' >'" + out + "' 2>&1";
-  ASSERT_EQ(std::system(check.c_str()), 0) << read_file(out);
-  const std::string text = read_file(out);
+  ASSERT_EQ(std::system(check.c_str()), 0) << read_text(out);
+  const std::string text = read_text(out);
   for (const char* part : {"/lib/quorate/plugins/libstorage-rocksdb.so", "/etc/quorate/plugins.toml"})
     EXPECT_NE(text.find(moved + part), std::string::npos) << part << "\n" << text;
   for (const char* document : {"NOTICE", "docs/operate/operations.md", "plugins/storage-rocksdb/README.md"})
@@ -29,7 +29,7 @@ TEST(Install, APrefixMayBeMoved) {
 
 // getifaddrs() opens a netlink socket.
 TEST(Install, TheUnitAllowsEveryAddressFamilyInUse) {
-  const std::string unit = read_file(QUORATE_SOURCE_DIR "/packaging/quorate.service");
+  const std::string unit = read_text(QUORATE_SOURCE_DIR "/packaging/quorate.service");
   const size_t at = unit.find("\nRestrictAddressFamilies=");
   ASSERT_NE(at, std::string::npos);
   const std::string line = unit.substr(at, unit.find('\n', at + 1) - at) + " ";

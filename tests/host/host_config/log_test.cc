@@ -12,14 +12,14 @@
 #include <filesystem>
 #include <thread>
 
-#include "host/host_config/process.h"
+#include "support/process.h"
 
 namespace quorate::host {
 namespace {
 
 using plugin::LogLevel;
-using test::read_file;
-using test::TempFolder;
+using test::read_text;
+using test::TempDir;
 
 constexpr uint64_t kTime = 1'136'214'245'123'456'789;  // 2006-01-02 15:04:05.123456789 UTC
 
@@ -89,7 +89,7 @@ LogOptions to(std::vector<std::string> outputs) {
 }
 
 TEST(Sink, WritesToEveryOutputWhatItsLevelLetsPass) {
-  TempFolder folder;
+  TempDir folder;
   LogOptions options = to({folder / "a.log", folder / "b.log"});
   options.level = LogLevel::kWarn;
   {
@@ -102,8 +102,8 @@ TEST(Sink, WritesToEveryOutputWhatItsLevelLetsPass) {
     EXPECT_TRUE(sink->flush(10'000));
     EXPECT_EQ(sink->dropped(), 0u);
   }
-  std::string a = read_file(folder / "a.log");
-  EXPECT_EQ(a, read_file(folder / "b.log"));
+  std::string a = read_text(folder / "a.log");
+  EXPECT_EQ(a, read_text(folder / "b.log"));
   EXPECT_EQ(a.rfind("{\"level\":\"error\",\"ts\":\"", 0), 0u) << a;
   EXPECT_NE(a.find("\"caller\":\"part\",\"msg\":\"yes\",\"a\":1}\n"), std::string::npos) << a;
   EXPECT_EQ(std::count(a.begin(), a.end(), '\n'), 1);
@@ -113,7 +113,7 @@ TEST(Sink, WritesToEveryOutputWhatItsLevelLetsPass) {
 }
 
 TEST(Sink, ANewFileHasEtcdsMode) {
-  const TempFolder folder;
+  const TempDir folder;
   const auto mode_under = [&](mode_t mask, bool rotate) {
     LogOptions options = to({folder / (std::to_string(mask) + (rotate ? "-rotated.log" : ".log"))});
     options.rotate = rotate;
@@ -130,7 +130,7 @@ TEST(Sink, ANewFileHasEtcdsMode) {
 }
 
 TEST(Sink, WhyTheProcessEndsIsTheLastLine) {
-  TempFolder folder;
+  TempDir folder;
   {
     std::unique_ptr<LogSink> sink = open_sink(to({folder / "a.log"}));
     plugin::Ref<plugin::Log> log = sink->named("part");
@@ -138,13 +138,13 @@ TEST(Sink, WhyTheProcessEndsIsTheLastLine) {
     sink->write(LogLevel::kFatal, "main", "why", "");
     log->write(LogLevel::kWarn, {"the others are gone", 19}, {});
   }
-  const std::string lines = read_file(folder / "a.log");
+  const std::string lines = read_text(folder / "a.log");
   EXPECT_NE(lines.find("before"), std::string::npos) << lines;
   EXPECT_TRUE(lines.ends_with("\"msg\":\"why\"}\n")) << lines;
 }
 
 TEST(Sink, ThreadsWriteInOneOrderOnEveryOutput) {
-  TempFolder folder;
+  TempDir folder;
   const std::string a = folder / "a.log", b = folder / "b.log", c = folder / "c.log";
   LogOptions options;
   options.outputs = {a, b, c};
@@ -159,8 +159,8 @@ TEST(Sink, ThreadsWriteInOneOrderOnEveryOutput) {
   }
   for (std::thread& t : threads) t.join();
   ASSERT_TRUE(log->flush(10'000));
-  EXPECT_EQ(read_file(a), read_file(b));
-  EXPECT_EQ(read_file(a), read_file(c));
+  EXPECT_EQ(read_text(a), read_text(b));
+  EXPECT_EQ(read_text(a), read_text(c));
 }
 
 LogOptions to_rotated(const std::string& file) {
@@ -171,7 +171,7 @@ LogOptions to_rotated(const std::string& file) {
 }
 
 TEST(Sink, AppendsAndRotates) {
-  TempFolder folder;
+  TempDir folder;
   std::string file = folder.write("server.log", "before\n");
   LogOptions options = to_rotated(file);
   options.rotation.max_backups = 2;
@@ -198,7 +198,7 @@ TEST(Sink, AppendsAndRotates) {
 
 // Otherwise it would grow where nobody sees it, until the disk is full.
 TEST(Sink, RotatesAFileThatWasMovedAway) {
-  TempFolder folder;
+  TempDir folder;
   std::string file = folder.write("server.log", "");
   std::unique_ptr<LogSink> sink = open_sink(to_rotated(file));
   sink->write(LogLevel::kInfo, "c", std::string(600, 'x'), "");

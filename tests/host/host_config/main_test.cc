@@ -12,7 +12,7 @@
 #include <cstring>
 #include <filesystem>
 
-#include "host/host_config/process.h"
+#include "host/host_config/node_run.h"
 #include "support/sanitizer.h"
 
 namespace quorate::test {
@@ -26,7 +26,7 @@ const std::string kNobody = "http://127.0.0.1:0";
 
 // The arguments of a node below `folder` that nobody else can get in the way of: memory engine, ports of its
 // own.
-std::vector<std::string> node(const TempFolder& folder, std::vector<std::string> more = {}) {
+std::vector<std::string> node(const TempDir& folder, std::vector<std::string> more = {}) {
   std::string plugins = folder.write("plugins.toml", "[storage]\nplugin = 'storage-memory'\n");
   std::vector<std::string> all = {"--name=n1",
                                   "--data-dir=" + (folder / "data"),
@@ -52,7 +52,7 @@ int connect_to(const std::string& path) {
 constexpr char kReady[] = "\"msg\":\"ready to serve client requests\"";
 
 TEST(Program, Version) {
-  Result r = run({"--version"});
+  Ended r = run({"--version"});
   EXPECT_EQ(r.code, 0);
   EXPECT_EQ(r.out.rfind("quorate ", 0), 0u) << r.out;
   EXPECT_TRUE(contains(r.out, "\netcd Version: 3.7.1\n")) << r.out;
@@ -61,15 +61,15 @@ TEST(Program, Version) {
 }
 
 TEST(Program, UnderTheNameEtcdItsVersionComesFirst) {
-  TempFolder folder;
+  TempDir folder;
   std::filesystem::create_symlink(QUORATE_BINARY_DIR "/bin/quorate", folder / "etcd");
   ASSERT_EQ(std::system(("cd '" + folder.path() + "' && ./etcd --version >out").c_str()), 0);
-  const std::string out = read_file(folder / "out");
+  const std::string out = read_text(folder / "out");
   EXPECT_TRUE(out.starts_with("etcd Version: 3.7.1\nGit SHA: ") && contains(out, "\nquorate ")) << out;
 }
 
 TEST(Program, FlagsMayPrecedeACommand) {
-  TempFolder folder;
+  TempDir folder;
   const std::string data = folder / "gateway";
   const struct {
     std::vector<std::string> arguments;
@@ -85,30 +85,30 @@ TEST(Program, FlagsMayPrecedeACommand) {
                 {{"plugin", "seal", "-h"}, 0, "usage: quorate plugin"},
                 {{"--name", "gateway", "--version"}, 0, "etcd Version"}};
   for (const auto& c : kCases) {
-    const Result r = run(c.arguments);
+    const Ended r = run(c.arguments);
     EXPECT_EQ(r.code, c.code) << c.text;
     EXPECT_TRUE(contains(r.out + r.err, c.text)) << c.text << "\n" << r.out << r.err;
   }
 }
 
 TEST(Program, AVariableThatEndsInACarriageReturnIsNamed) {
-  TempFolder folder;
+  TempDir folder;
   for (const std::string name : {"ETCD_NAME", "ETCD_WAL_DIR", "ETCD_CONFIG_FILE", "QUORATE_PLUGINS"}) {
-    const Result r = run({"--check-config", "--data-dir=" + (folder / "data")}, {{name, folder / "x\r"}});
+    const Ended r = run({"--check-config", "--data-dir=" + (folder / "data")}, {{name, folder / "x\r"}});
     EXPECT_TRUE(contains(r.err, "with Unix line ends\",\"environment-variable\":\"" + name + "\"")) << r.err;
   }
 }
 
 TEST(Program, Help) {
   for (const char* word : {"--help", "-h"}) {
-    Result r = run({word});
+    Ended r = run({word});
     EXPECT_EQ(r.code, 0);
     EXPECT_TRUE(contains(r.out, "--listen-client-urls 'http://localhost:2379'")) << r.out;
   }
 }
 
 TEST(Program, ErrorsAndTheirExitCodes) {
-  TempFolder folder;
+  TempDir folder;
   std::string yaml = folder.write("e.yaml", "name: a\nca-file: b\n");
   std::string plugins = folder.write("p.toml", "[storage]\nplugin = 'storage-memory'\nsah256 = 'x'\n");
   std::string missing = folder.write("m.toml", "[storage]\nplugin = 'storage-nothing'\n");
@@ -157,25 +157,25 @@ TEST(Program, ErrorsAndTheirExitCodes) {
     for (bool check : {false, true}) {
       std::vector<std::string> arguments = c.arguments;
       if (check && arguments[0] != "plugin") arguments.insert(arguments.begin(), "--check-config");
-      Result r = run(arguments);
+      Ended r = run(arguments);
       EXPECT_EQ(r.code, c.code) << c.message << r.err;
       EXPECT_TRUE(contains(r.err, c.message)) << c.message << "\n" << r.err;
       EXPECT_EQ(r.out, "");
     }
   }
   // Too long for a line of the log: what is wrong with it stands behind it.
-  const Result long_one = run({"--log-level=" + std::string(100'000, 'x')});
+  const Ended long_one = run({"--log-level=" + std::string(100'000, 'x')});
   EXPECT_TRUE(contains(long_one.err, "\"error\":\"--log-level: ")) << long_one.err;
   EXPECT_TRUE(contains(long_one.err, " is not one of ")) << long_one.err;
-  const Result nowhere = run({data, "--wal-dir=/proc/none"});  // nobody can make it, root included
+  const Ended nowhere = run({data, "--wal-dir=/proc/none"});  // nobody can make it, root included
   EXPECT_EQ(nowhere.code, 1);
   EXPECT_TRUE(contains(nowhere.err, "\"error\":\"--wal-dir: /proc/none: ")) << nowhere.err;
   // What shows only at the start names the place, too.
-  const Result by_environment = run({data}, {{"ETCD_INITIAL_CLUSTER", "b=http://localhost:2380"}});
+  const Ended by_environment = run({data}, {{"ETCD_INITIAL_CLUSTER", "b=http://localhost:2380"}});
   EXPECT_TRUE(
       contains(by_environment.err, "\"error\":\"--initial-cluster (ETCD_INITIAL_CLUSTER): couldn't find"))
       << by_environment.err;
-  Result r = run({"--name=a"}, {{"ETCD_NAME", "b"}});
+  Ended r = run({"--name=a"}, {{"ETCD_NAME", "b"}});
   EXPECT_EQ(r.code, 1);
   EXPECT_TRUE(
       contains(r.err, "\"level\":\"fatal\"") &&
@@ -188,8 +188,8 @@ TEST(Program, ErrorsAndTheirExitCodes) {
 
 // No line before the refusal claims what the refusal denies.
 TEST(Program, SaysNothingUntrueBeforeItRefuses) {
-  TempFolder folder;
-  Result r = run({"--config-file=" + (folder / "nope.yaml")});
+  TempDir folder;
+  Ended r = run({"--config-file=" + (folder / "nope.yaml")});
   EXPECT_EQ(r.code, 1);
   EXPECT_TRUE(contains(r.err, (folder / "nope.yaml") + ": No such file or directory")) << r.err;
   EXPECT_FALSE(contains(r.err, "loaded server configuration")) << r.err;
@@ -204,7 +204,7 @@ TEST(Program, SaysNothingUntrueBeforeItRefuses) {
 
 TEST(Program, SaysWhatClientsMaySpeak) {
   for (bool both : {false, true}) {
-    TempFolder folder;
+    TempDir folder;
     std::string plugins =
         folder.write("both.toml",
                      "[storage]\nplugin = 'storage-memory'\n[[transport]]\nplugin = 'transport-grpc'\n"
@@ -220,11 +220,11 @@ TEST(Program, SaysWhatClientsMaySpeak) {
 }
 
 TEST(Program, CheckConfigPrintsWhatWouldBeUsed) {
-  TempFolder folder;
+  TempDir folder;
   std::vector<std::string> arguments =
       node(folder, {"--check-config", "--max-wals=9", "--log-outputs=" + (folder / "x.log"),
                     "--raft-read-timeout=1s", "--grpc-keepalive-interval=90s"});
-  Result r = run(arguments, {{"ETCD_MAX_TXN_OPS", "99"}});
+  Ended r = run(arguments, {{"ETCD_MAX_TXN_OPS", "99"}});
   EXPECT_EQ(r.code, 0) << r.err;
   EXPECT_TRUE(contains(r.out, "max-txn-ops: \"99\"  # ETCD_MAX_TXN_OPS\n")) << r.out;
   EXPECT_TRUE(contains(r.out, "max-wals: \"9\"  # --max-wals, without effect: ")) << r.out;
@@ -240,7 +240,7 @@ TEST(Program, CheckConfigPrintsWhatWouldBeUsed) {
 }
 
 TEST(Program, APluginIsThereOnlyOnce) {
-  TempFolder folder;
+  TempDir folder;
   const std::string grpc = std::string(QUORATE_BINARY_DIR) + "/lib/quorate/plugins/libtransport-grpc.so";
   const std::string begin =
       "[storage]\nplugin = 'storage-memory'\n[[transport]]\nplugin = 'transport-grpc'\n" +
@@ -257,16 +257,16 @@ TEST(Program, APluginIsThereOnlyOnce) {
   };
   for (const auto& c : kCases) {
     const std::string file = folder.write("p.toml", begin + c.second);
-    Result r = run({"--data-dir=" + (folder / "data"), "--plugins=" + file});
+    Ended r = run({"--data-dir=" + (folder / "data"), "--plugins=" + file});
     EXPECT_EQ(r.code, 1);
     EXPECT_TRUE(contains(r.err, file + c.message)) << r.err;
   }
 }
 
 TEST(Program, APluginThatIsNotThereIsAnsweredWithThoseThatAre) {
-  TempFolder folder;
+  TempDir folder;
   const std::string file = folder.write("p.toml", "[storage]\nplugin = 'storage-memry'\n");
-  Result r = run({"--data-dir=" + (folder / "data"), "--plugins=" + file});
+  Ended r = run({"--data-dir=" + (folder / "data"), "--plugins=" + file});
   EXPECT_EQ(r.code, 1);
   const size_t list = r.err.find("No such file or directory; the installed ones are storage-");
   EXPECT_TRUE(contains(r.err, file + ":2: plugin ")) << r.err;
@@ -276,14 +276,14 @@ TEST(Program, APluginThatIsNotThereIsAnsweredWithThoseThatAre) {
 }
 
 TEST(Program, ADataDirectoryThatIsNoneIsNamed) {
-  Result r = run({"--name=a", "--data-dir=/dev/null"});
+  Ended r = run({"--name=a", "--data-dir=/dev/null"});
   EXPECT_EQ(r.code, 1);
   EXPECT_TRUE(contains(r.err, "--data-dir: /dev/null: ")) << r.err;
 }
 
 // As members of a cluster that is tried out do.
 TEST(Program, ManyMayStartAtOnceInAFolderThatIsNew) {
-  TempFolder folder;
+  TempDir folder;
   std::string deep;  // so that they do get in each other's way
   for (int i = 0; i < 500; ++i) deep += "/a";
   for (int round = 0; round < 5; ++round) {
@@ -297,14 +297,14 @@ TEST(Program, ManyMayStartAtOnceInAFolderThatIsNew) {
 }
 
 TEST(Program, InspectsPlugins) {
-  Result r = run({"plugin", "inspect", QUORATE_BINARY_DIR "/lib/quorate/plugins/libstorage-memory.so"});
+  Ended r = run({"plugin", "inspect", QUORATE_BINARY_DIR "/lib/quorate/plugins/libstorage-memory.so"});
   EXPECT_EQ(r.code, 0) << r.err;
   EXPECT_TRUE(contains(r.out, "memory")) << r.out;
 }
 
 TEST(Program, ServesUntilSigterm) {
   for (int number : {SIGTERM, SIGINT}) {
-    TempFolder folder;
+    TempDir folder;
     NodeRun process(node(folder));
     ASSERT_TRUE(process.wait_for(kReady)) << process.err();
     EXPECT_TRUE(contains(process.err(), "\"msg\":\"serving client traffic\",\"address\":\"127.0.0.1:"));
@@ -327,7 +327,7 @@ TEST(Program, ServesWithExtremeTimers) {
       {"--heartbeat-interval=10000", "--election-timeout=50000", "--auto-compaction-retention=1000000h"},
   };
   for (const std::vector<std::string>& flags : kCases) {
-    TempFolder folder;
+    TempDir folder;
     NodeRun process(node(folder, flags));
     EXPECT_TRUE(process.wait_for(kReady)) << process.err();
     process.signal(SIGTERM);
@@ -336,7 +336,7 @@ TEST(Program, ServesWithExtremeTimers) {
 }
 
 TEST(Program, WaitingForItsConfigurationItCanBeEnded) {
-  TempFolder folder;
+  TempDir folder;
   const std::string pipe = folder / "pipe";
   ASSERT_EQ(mkfifo(pipe.c_str(), 0600), 0);
   NodeRun process({"--config-file=" + pipe});
@@ -348,7 +348,7 @@ TEST(Program, WaitingForItsConfigurationItCanBeEnded) {
 
 // timeout(1) signals its child and then its whole group, the child among them.
 TEST(Program, ASignalThatIsToldTwiceIsOne) {
-  TempFolder folder;
+  TempDir folder;
   NodeRun process(node(folder));
   ASSERT_TRUE(process.wait_for(kReady)) << process.err();
   process.signal(SIGTERM);
@@ -358,12 +358,12 @@ TEST(Program, ASignalThatIsToldTwiceIsOne) {
 }
 
 TEST(Program, AFileAtTheLimitIsAnErrorAndNoSignal) {
-  TempFolder folder;
+  TempDir folder;
   rlimit before{};
   ASSERT_EQ(getrlimit(RLIMIT_FSIZE, &before), 0);
   const rlimit little{1 << 20, before.rlim_max};  // less than a segment of the log
   ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &little), 0);
-  Result r = run(node(folder));
+  Ended r = run(node(folder));
   setrlimit(RLIMIT_FSIZE, &before);
   EXPECT_EQ(r.code, 1);
   EXPECT_TRUE(contains(r.err, "File too large")) << r.err;
@@ -373,12 +373,12 @@ TEST(Program, AFileAtTheLimitIsAnErrorAndNoSignal) {
 // out here.
 TEST(Program, WithoutThreadsItSaysSo) {
   if (kSanitized) GTEST_SKIP() << "a sanitizer needs the addresses that stacks take here";
-  TempFolder folder;
+  TempDir folder;
   rlimit before{};
   ASSERT_EQ(getrlimit(RLIMIT_STACK, &before), 0);
   const rlimit enormous{rlim_t{1} << 46, before.rlim_max};  // of each thread, unless it says otherwise
   if (setrlimit(RLIMIT_STACK, &enormous) != 0) GTEST_SKIP() << "the stack is limited for good";
-  Result r = run(node(folder));
+  Ended r = run(node(folder));
   setrlimit(RLIMIT_STACK, &before);
   EXPECT_EQ(r.code, 1);
   EXPECT_TRUE(contains(r.err, "quorate: a thread could not be started")) << r.err;
@@ -386,25 +386,25 @@ TEST(Program, WithoutThreadsItSaysSo) {
 
 TEST(Program, WithoutDescriptorsItSaysSo) {
   if (kSanitized) GTEST_SKIP() << "a sanitizer needs descriptors, to tell what memory it may read";
-  TempFolder folder;
+  TempDir folder;
   const std::string out = folder / "out";
   std::string command = "exec >'" + out + "' 2>&1; ulimit -n 8; exec '" QUORATE_BINARY_DIR "/bin/quorate'";
   for (const std::string& argument : node(folder)) command += " '" + argument + "'";
   const int status = std::system(command.c_str());
   EXPECT_TRUE(WIFEXITED(status) && WEXITSTATUS(status) == 1) << status;
-  EXPECT_TRUE(contains(read_file(out), "cannot start")) << read_file(out);
-  EXPECT_TRUE(contains(read_file(out), "Too many open files")) << read_file(out);
+  EXPECT_TRUE(contains(read_text(out), "cannot start")) << read_text(out);
+  EXPECT_TRUE(contains(read_text(out), "Too many open files")) << read_text(out);
 }
 
 TEST(Program, ASecondProcessOnItsDataEndsAtOnce) {
-  TempFolder folder;
+  TempDir folder;
   NodeRun first(node(folder));
   ASSERT_TRUE(first.wait_for(kReady)) << first.err();
-  Result second = run(node(folder));
+  Ended second = run(node(folder));
   EXPECT_EQ(second.code, 1);
   EXPECT_TRUE(contains(second.err, "another process")) << second.err;
   EXPECT_TRUE(contains(second.err, folder / "data")) << second.err;
-  TempFolder other;  // or on its log alone
+  TempDir other;  // or on its log alone
   second = run(node(other, {"--wal-dir=" + (folder / "data/member/wal")}));
   EXPECT_EQ(second.code, 1);
   EXPECT_TRUE(contains(second.err, "another process is using the write-ahead log in " + (folder / "data")))
@@ -414,12 +414,12 @@ TEST(Program, ASecondProcessOnItsDataEndsAtOnce) {
 }
 
 TEST(Program, AnAddressInUseIsNamed) {
-  TempFolder folder;
-  TempFolder other;
+  TempDir folder;
+  TempDir other;
   std::string socket = "unix://" + (folder / "c.sock");
   NodeRun first(node(folder, {"--listen-client-urls=" + socket}));
   ASSERT_TRUE(first.wait_for(kReady)) << first.err();
-  Result second = run(node(other, {"--listen-client-urls=" + socket}));
+  Ended second = run(node(other, {"--listen-client-urls=" + socket}));
   EXPECT_EQ(second.code, 1);
   EXPECT_TRUE(contains(second.err, "--listen-client-urls: ")) << second.err;
   EXPECT_TRUE(contains(second.err, folder / "c.sock")) << second.err;
@@ -431,13 +431,13 @@ TEST(Program, AnAddressInUseIsNamed) {
 // Flags of a new member are for good: a start that comes to nothing must leave the next one free to change
 // them.
 TEST(Program, ANewMemberIsNotMadeWhereAnAddressIsInUse) {
-  TempFolder folder;
-  TempFolder other;
+  TempDir folder;
+  TempDir other;
   const std::string socket = "unix://" + (folder / "p.sock");
   NodeRun first(node(folder, {"--listen-peer-urls=" + socket}));
   ASSERT_TRUE(first.wait_for(kReady)) << first.err();
   for (const char* flag : {"--listen-peer-urls=", "--listen-client-urls="}) {
-    Result second = run(node(other, {flag + socket}));
+    Ended second = run(node(other, {flag + socket}));
     EXPECT_EQ(second.code, 1);
     EXPECT_TRUE(contains(second.err, folder / "p.sock")) << second.err;
     EXPECT_FALSE(std::filesystem::exists(other / "data/member")) << flag;
@@ -448,7 +448,7 @@ TEST(Program, ANewMemberIsNotMadeWhereAnAddressIsInUse) {
 
 // Those who are refused stay away for longer than the start takes.
 TEST(Program, ClientsMayConnectWhileItStarts) {
-  TempFolder folder;
+  TempDir folder;
   std::vector<std::string> arguments = node(folder, {"--listen-client-urls=unix://" + (folder / "c.sock")});
   folder.write("plugins.toml", "[storage]\nplugin = 'storage-leveldb'\n");
   NodeRun first(arguments);
@@ -468,7 +468,7 @@ TEST(Program, ClientsMayConnectWhileItStarts) {
 
 // An idle client is told to go; one that does not even begin is not waited for.
 TEST(Program, AnIdleConnectionDoesNotKeepItAlive) {
-  TempFolder folder;
+  TempDir folder;
   NodeRun process(node(folder, {"--listen-client-urls=unix://" + (folder / "c.sock")}));
   ASSERT_TRUE(process.wait_for(kReady)) << process.err();
   const int fd = connect_to(folder / "c.sock");
@@ -479,7 +479,7 @@ TEST(Program, AnIdleConnectionDoesNotKeepItAlive) {
 }
 
 TEST(Program, TellsSystemd) {
-  TempFolder folder;
+  TempDir folder;
   int fd = socket(AF_UNIX, SOCK_DGRAM, 0);
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
@@ -501,37 +501,37 @@ TEST(Program, TellsSystemd) {
 }
 
 TEST(Program, LogsWhereAndHowItIsTold) {
-  TempFolder folder;
+  TempDir folder;
   NodeRun process(
       node(folder, {"--log-outputs=stderr,stdout," + (folder / "n.log"), "--log-format=console"}));
   ASSERT_TRUE(process.wait_for("\tready to serve client requests")) << process.err();
   process.signal(SIGTERM);
   EXPECT_EQ(process.wait(), 0) << process.err();
   EXPECT_EQ(process.out(), process.err());
-  EXPECT_EQ(process.out(), read_file(folder / "n.log"));
-  TempFolder quiet;
-  Result r = run(node(quiet, {"--log-level=fatal", "--initial-cluster-state=existing"}));
+  EXPECT_EQ(process.out(), read_text(folder / "n.log"));
+  TempDir quiet;
+  Ended r = run(node(quiet, {"--log-level=fatal", "--initial-cluster-state=existing"}));
   EXPECT_EQ(r.code, 1);
   EXPECT_EQ(std::count(r.err.begin(), r.err.end(), '\n'), 1) << r.err;
 }
 
 TEST(Program, SaysWhyItEndsAlsoWhereTheLogIsAFile) {
-  TempFolder folder;
+  TempDir folder;
   const std::string plugins = folder.write("none.toml", "[storage]\nplugin = 'storage-none'\n");
-  Result r = run(node(folder, {"--log-outputs=" + (folder / "n.log"), "--plugins=" + plugins}));
+  Ended r = run(node(folder, {"--log-outputs=" + (folder / "n.log"), "--plugins=" + plugins}));
   EXPECT_EQ(r.code, 1);
-  const std::string log = read_file(folder / "n.log");
+  const std::string log = read_text(folder / "n.log");
   EXPECT_TRUE(contains(log, "initializing a new member")) << log;
   EXPECT_TRUE(contains(r.err, "storage-none")) << r.err;
   EXPECT_EQ(r.err, log.substr(log.rfind('\n', log.size() - 2) + 1));
 }
 
 TEST(Program, CheckConfigLooksAtTheDataDirectory) {
-  TempFolder folder;
+  TempDir folder;
   NodeRun first(node(folder));
   ASSERT_TRUE(first.wait_for(kReady)) << first.err();
   const std::string data = folder / "data";
-  Result r = run({"--check-config", "--data-dir=" + data, "--name=a"});
+  Ended r = run({"--check-config", "--data-dir=" + data, "--name=a"});
   EXPECT_EQ(r.code, 1);
   EXPECT_TRUE(contains(r.err, "was written by the engine 'memory', but this node would use 'rocksdb'"))
       << r.err;
@@ -545,7 +545,7 @@ TEST(Program, CheckConfigLooksAtTheDataDirectory) {
 }
 
 TEST(Program, CheckConfigLooksAtWhatTheStartNeeds) {
-  TempFolder folder;
+  TempDir folder;
   std::filesystem::create_symlink(folder / "unmounted", folder / "link");
   const std::string socket = "unix://" + (folder / "s"), lost = "unix://" + (folder / "none/s");
   struct {
@@ -569,7 +569,7 @@ TEST(Program, CheckConfigLooksAtWhatTheStartNeeds) {
   for (const auto& c : kCases) {
     std::vector<std::string> arguments = {"--check-config", "--data-dir=" + (folder / "data"), "--name=a"};
     arguments.insert(arguments.end(), c.arguments.begin(), c.arguments.end());
-    const Result r = run(arguments);
+    const Ended r = run(arguments);
     EXPECT_EQ(r.code, c.error.empty() ? 0 : 1) << c.arguments[0] << r.err;
     EXPECT_TRUE(contains(r.err, c.error)) << r.err;
   }
@@ -577,7 +577,7 @@ TEST(Program, CheckConfigLooksAtWhatTheStartNeeds) {
 }
 
 TEST(Program, CheckConfigMissesTheLogOfAMember) {
-  TempFolder folder;
+  TempDir folder;
   const std::string log = folder / "log", moved = "The log is ";
   const auto check = [&](std::vector<std::string> more) {
     more.insert(more.begin(), "--check-config");
@@ -589,32 +589,31 @@ TEST(Program, CheckConfigMissesTheLogOfAMember) {
   ASSERT_EQ(first.wait(), 0) << first.err();
   EXPECT_EQ(check({"--wal-dir=" + log}).code, 0);
   for (const std::vector<std::string>& other : {std::vector<std::string>{}, {"--wal-dir=" + log + "2"}}) {
-    const Result r = check(other);
+    const Ended r = check(other);
     EXPECT_EQ(r.code, 1);
     EXPECT_TRUE(contains(r.err, moved + "in " + log)) << r.err;
     EXPECT_FALSE(std::filesystem::exists(log + "2"));
   }
   std::filesystem::remove_all(log);
-  const Result r = check({"--wal-dir=" + log});
+  const Ended r = check({"--wal-dir=" + log});
   EXPECT_EQ(r.code, 1);
   EXPECT_TRUE(contains(r.err, "there is no write-ahead log in " + log)) << r.err;
 }
 
 TEST(Program, CheckConfigFindsAPluginThatWouldNotStart) {
-  TempFolder folder;
+  TempDir folder;
   const std::string path = QUORATE_BINARY_DIR "/tests/host/plugin_abi/plugins/libstorage-throwing.so";
   const std::string file =
       folder.write("p.toml", "[storage]\nplugin = 'storage-throwing'\npath = '" + path + "'\n");
-  const Result r =
-      run({"--check-config", "--data-dir=" + (folder / "data"), "--name=a", "--plugins=" + file});
+  const Ended r = run({"--check-config", "--data-dir=" + (folder / "data"), "--name=a", "--plugins=" + file});
   EXPECT_EQ(r.code, 1) << r.out;
   EXPECT_TRUE(contains(r.err, file + ":2: plugin " + path + ": create() let an exception escape")) << r.err;
 }
 
 TEST(Program, ReadsPluginsOfTheDataDirectory) {
-  TempFolder folder;
+  TempDir folder;
   std::string file = folder.write("data/plugins.toml", "[storage]\nplugin = 'storage-memory'\n");
-  Result r = run({"--check-config", "--data-dir=" + (folder / "data"), "--name=a"});
+  Ended r = run({"--check-config", "--data-dir=" + (folder / "data"), "--name=a"});
   EXPECT_EQ(r.code, 0) << r.err;
   EXPECT_TRUE(contains(r.out, "# plugins: " + file)) << r.out;
   chmod(file.c_str(), 0666);

@@ -8,7 +8,7 @@
 #include <filesystem>
 
 #include "host/config/plugins_toml.h"
-#include "host/host_config/process.h"
+#include "host/host_config/node_run.h"
 
 namespace quorate::test {
 namespace {
@@ -32,24 +32,24 @@ struct Node {
     node.signal(SIGTERM);
     EXPECT_EQ(node.wait(), 0) << node.err();
   }
-  Result migrate(const std::string& to, const std::string& engine) const {
+  Ended migrate(const std::string& to, const std::string& engine) const {
     return run({"migrate", "--to", to, "--data-dir", data, plugins(engine)});
   }
 
-  TempFolder folder;
+  TempDir folder;
   std::string data = folder / "data";
 };
 
 TEST(MigrateCommand, FollowsTheRefusalOfAForeignDataDirectory) {
   Node node;
   node.serve_once("rocksdb");
-  Result refused = run(node.start("leveldb"));
+  Ended refused = run(node.start("leveldb"));
   EXPECT_EQ(refused.code, 1);
   EXPECT_TRUE(contains(refused.err, "`quorate migrate --to leveldb --data-dir " + node.data + " --plugins " +
                                         (node.folder / "leveldb.toml") + "`"))
       << refused.err;
 
-  Result moved = node.migrate("leveldb", "rocksdb");
+  Ended moved = node.migrate("leveldb", "rocksdb");
   EXPECT_EQ(moved.code, 0) << moved.err;
   EXPECT_TRUE(contains(moved.err, "\"msg\":\"the migration is complete\"")) << moved.err;
   EXPECT_TRUE(contains(moved.err, "the next start would use another engine")) << moved.err;
@@ -59,7 +59,7 @@ TEST(MigrateCommand, FollowsTheRefusalOfAForeignDataDirectory) {
   EXPECT_FALSE(contains(moved.err, "default name")) << moved.err;
   EXPECT_EQ(node.migrate("leveldb", "rocksdb").out, moved.out);
   node.serve_once("leveldb");
-  Result again = node.migrate("storage-leveldb", "leveldb");
+  Ended again = node.migrate("storage-leveldb", "leveldb");
   EXPECT_EQ(again.code, 0) << again.err;
   EXPECT_EQ(again.out, "[storage]\nplugin = 'storage-leveldb'\n");
   EXPECT_TRUE(contains(again.err, "the data already uses this engine")) << again.err;
@@ -102,7 +102,7 @@ TEST(MigrateCommand, PrintsTheRestOfTheFileUnchanged) {
       "storage = { plugin = 'storage-rocksdb' }\r\n" + rest,
       "storage.plugin = 'storage-rocksdb'\nstorage.options.memtable = '8MiB'\n" + rest, rest};
   for (const std::string& text : files) {
-    const Result moved = run(
+    const Ended moved = run(
         {"migrate", "--to=lmdb", "--data-dir", node.data, "--plugins", node.folder.write("p.toml", text)});
     EXPECT_EQ(moved.out, rest + "\n[storage]\nplugin = \"storage-lmdb\"\n") << text << moved.err;
   }
@@ -122,7 +122,7 @@ TEST(MigrateCommand, WhatRootMovesStaysItsOwners) {
   for (const auto& path : everything()) ASSERT_EQ(chown(path.c_str(), kSomebody, kSomebody), 0);
   const std::string elsewhere = node.folder.write("root's own", "");
   std::filesystem::create_hard_link(elsewhere, node.data + "/link");
-  const Result moved = node.migrate("leveldb", "rocksdb");
+  const Ended moved = node.migrate("leveldb", "rocksdb");
   EXPECT_EQ(moved.code, 0) << moved.err;
   for (const auto& path : everything()) {
     struct stat st {};
@@ -135,7 +135,7 @@ TEST(MigrateCommand, RefusesWhileANodeRuns) {
   Node node;
   NodeRun running(node.start("leveldb"));
   ASSERT_TRUE(running.wait_for("\"msg\":\"ready to serve client requests\"")) << running.err();
-  Result refused = node.migrate("rocksdb", "leveldb");
+  Ended refused = node.migrate("rocksdb", "leveldb");
   EXPECT_EQ(refused.code, 1);
   EXPECT_TRUE(contains(refused.err, "the node must be stopped first: another process is using"))
       << refused.err;
@@ -145,17 +145,17 @@ TEST(MigrateCommand, RefusesWhileANodeRuns) {
 
 TEST(MigrateCommand, ErrorsAndTheirExitCodes) {
   Node node;
-  Result none = node.migrate("leveldb", "rocksdb");
+  Ended none = node.migrate("leveldb", "rocksdb");
   EXPECT_EQ(none.code, 1);
   EXPECT_TRUE(contains(none.err, "there is no member's data in " + node.data)) << none.err;
   for (const std::vector<std::string>& arguments :
        {std::vector<std::string>{"migrate"}, {"migrate", "--to"}, {"migrate", "--to", "a/b"}}) {
-    Result r = run(arguments);
+    Ended r = run(arguments);
     EXPECT_EQ(r.code, 2);
     EXPECT_EQ(r.err.rfind("usage: quorate migrate --to ENGINE", 0), 0u) << r.err;
   }
   node.serve_once("leveldb");
-  Result unknown = node.migrate("nothing", "leveldb");
+  Ended unknown = node.migrate("nothing", "leveldb");
   EXPECT_EQ(unknown.code, 1);
   EXPECT_TRUE(contains(unknown.err, "libstorage-nothing.so")) << unknown.err;
   node.serve_once("leveldb");

@@ -3,17 +3,17 @@
 
 #include <cstdlib>
 
-#include "host/host_config/process.h"
+#include "support/process.h"
 
 namespace quorate::test {
 namespace {
 
 TEST(Package, TheTarballRunsAnywhereAndTheDebHasItsParts) {
-  TempFolder folder;
+  TempDir folder;
   const auto output_of = [&](const std::string& command) {
     const std::string script = "cd '" + (folder / "") + "' && (" + command + ") >out 2>&1";
-    EXPECT_EQ(std::system(script.c_str()), 0) << command << "\n" << read_file(folder / "out");
-    return read_file(folder / "out");
+    EXPECT_EQ(std::system(script.c_str()), 0) << command << "\n" << read_text(folder / "out");
+    return read_text(folder / "out");
   };
   const auto expect_parts = [](const std::string& text, std::initializer_list<const char*> parts) {
     for (const char* part : parts) EXPECT_NE(text.find(part), std::string::npos) << part << "\n" << text;
@@ -68,15 +68,15 @@ TEST(Package, TheTarballRunsAnywhereAndTheDebHasItsParts) {
 }
 
 TEST(Package, TheProgramAndItsPluginsAreHardened) {
-  TempFolder folder;
-  if (read_file(QUORATE_BINARY_DIR "/CMakeCache.txt").find("CMAKE_BUILD_TYPE:STRING=Debug") !=
+  TempDir folder;
+  if (read_text(QUORATE_BINARY_DIR "/CMakeCache.txt").find("CMAKE_BUILD_TYPE:STRING=Debug") !=
       std::string::npos)
     GTEST_SKIP() << "debug builds are not hardened";
   for (const char* file : {"/bin/quorate", "/lib/quorate/plugins/libtransport-grpc.so"}) {
     const std::string command =
         "readelf -Wlhd --dyn-syms '" QUORATE_BINARY_DIR + (file + ("' >" + (folder / "out")));
     ASSERT_EQ(std::system(command.c_str()), 0);
-    const std::string text = read_file(folder / "out");
+    const std::string text = read_text(folder / "out");
     for (const char* part : {"DYN (", "GNU_RELRO", "BIND_NOW", "__stack_chk_fail"})
       EXPECT_NE(text.find(part), std::string::npos) << part << " in " << file;
   }

@@ -8,13 +8,13 @@
 #include <map>
 
 #include "host/config/config_file.h"
-#include "host/host_config/process.h"
+#include "support/process.h"
 
 namespace quorate::host {
 namespace {
 
 using plugin::ListenerRole;
-using test::TempFolder;
+using test::TempDir;
 
 const char kHash[] = "00112233445566778899aabbccddeeff00112233445566778899AABBCCDDEEFF";
 
@@ -149,7 +149,7 @@ TEST(PluginsToml, AnAbsentSectionKeepsItsDefault) {
 // What is checked in is the default profile.
 TEST(PluginsToml, TheTreesOwnIsTheDefault) {
   PluginsConfig config;
-  plugin::Status status = parse_plugins(test::read_file(QUORATE_SOURCE_DIR "/plugins.toml"), "f", &config);
+  plugin::Status status = parse_plugins(test::read_text(QUORATE_SOURCE_DIR "/plugins.toml"), "f", &config);
   ASSERT_TRUE(status.ok()) << status.text();
   PluginsConfig builtin = builtin_plugins();
   EXPECT_EQ(config.storage.request.name, builtin.storage.request.name);
@@ -227,7 +227,7 @@ TEST(PluginsToml, Errors) {
 }
 
 TEST(PluginsToml, IsLookedForInOrder) {
-  TempFolder folder;
+  TempDir folder;
   PluginsConfig config;
   ASSERT_TRUE(find_plugins("", folder.path(), &config).ok());
   EXPECT_EQ(config.storage.request.name, "rocksdb");
@@ -244,7 +244,7 @@ TEST(PluginsToml, IsLookedForInOrder) {
 }
 
 TEST(PluginsToml, OneThatIsThereAndCannotBeReadIsNotPassedOver) {
-  TempFolder folder;
+  TempDir folder;
   const std::string file = folder / "plugins.toml";
   ASSERT_EQ(symlink("/no/such/file", file.c_str()), 0);
   PluginsConfig config;
@@ -265,7 +265,7 @@ TEST(PluginsToml, OneThatIsThereAndCannotBeReadIsNotPassedOver) {
 }
 
 TEST(PluginsToml, OthersMustNotHaveAHandInIt) {
-  TempFolder folder;
+  TempDir folder;
   std::string file = folder.write("plugins.toml", "[storage]\nplugin='storage-memory'\n");
   chmod(file.c_str(), 0666);
   PluginsConfig config;

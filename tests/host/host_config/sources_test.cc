@@ -1,7 +1,7 @@
 // No setting is dropped in silence, whichever way it is written.
 #include <gtest/gtest.h>
 
-#include "host/host_config/process.h"
+#include "host/host_config/node_run.h"
 
 namespace quorate::test::sources {
 namespace {
@@ -11,7 +11,7 @@ using testing::IsSubstring;
 
 class Settings : public testing::Test {
  protected:
-  Result check(std::vector<std::string> flags, const NodeRun::Environment& environment = {}) const {
+  Ended check(std::vector<std::string> flags, const NodeRun::Environment& environment = {}) const {
     flags.emplace_back("--check-config");
     if (!flags[0].starts_with("--config-file")) flags.push_back("--data-dir=" + folder_ / "data");
     return run(flags, environment);
@@ -20,7 +20,7 @@ class Settings : public testing::Test {
     return "--config-file=" + folder_.write("f.yaml", "data-dir: " + folder_ / "data" + "\n" + text);
   }
 
-  const TempFolder folder_;
+  const TempDir folder_;
 };
 
 TEST_F(Settings, ProtectionsCountBesideTheFileWhichWins) {
@@ -28,19 +28,19 @@ TEST_F(Settings, ProtectionsCountBesideTheFileWhichWins) {
     const std::string variable = flag == "audit-log" ? "QUORATE_AUDIT_LOG" : "QUORATE_LIMITS_FILE";
     const std::string a = folder_.write("a", ""), b = folder_.write("b", "");
     const std::string key = flag + ": ", quoted = key + "\"", option = "--" + flag + "=";
-    for (const Result& result : {check({yaml(key + "''"), option + a}), check({yaml("")}, {{variable, a}})}) {
+    for (const Ended& result : {check({yaml(key + "''"), option + a}), check({yaml("")}, {{variable, a}})}) {
       EXPECT_PRED_FORMAT2(IsSubstring, quoted + a, result.out);
       EXPECT_PRED_FORMAT2(IsNotSubstring, flag, result.err);
       EXPECT_PRED_FORMAT2(IsNotSubstring, variable, result.err);
     }
-    const Result both = check({yaml(key + b), option + a});
+    const Ended both = check({yaml(key + b), option + a});
     EXPECT_PRED_FORMAT2(IsSubstring, quoted + b, both.out);
     EXPECT_PRED_FORMAT2(IsSubstring, R"("ignored":"--)" + flag, both.err);
   }
 }
 
 TEST_F(Settings, OthersBesideTheFileAreNamedWithoutTheirValues) {
-  const Result result =
+  const Ended result =
       check({yaml(""), "--force-new-cluster", "--discovery-password=hunter2", "--experimental-memory-mlock"},
             {{"ETCD_NAME", "hunter2"}, {"ETCD_TYPO", "hunter2"}, {"ETCD_CORS", ""}, {"QUORATE_MINE", "1"}});
   EXPECT_PRED_FORMAT2(IsSubstring, R"(force-new-cluster: "false")", result.out);
@@ -52,7 +52,7 @@ TEST_F(Settings, OthersBesideTheFileAreNamedWithoutTheirValues) {
 }
 
 TEST_F(Settings, KubeadmsFlagsForEtcd35AreTranslated) {
-  const Result result =
+  const Ended result =
       check({"--experimental-initial-corrupt-check", "--experimental-watch-progress-notify-interval", "5s"});
   EXPECT_PRED_FORMAT2(IsSubstring, R"(watch-progress-notify-interval: "5s")", result.out);
   for (const char* flag : {"--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s"})
@@ -64,7 +64,7 @@ TEST_F(Settings, KubeadmsFlagsForEtcd35AreTranslated) {
 
 TEST_F(Settings, TheNewNameOfAFlagWins) {
   const std::string former = "--experimental-compaction-batch-limit=5", now = "--compaction-batch-limit=7";
-  for (const Result& result :
+  for (const Ended& result :
        {check({former, now}), check({now, former}), check({former}, {{"ETCD_COMPACTION_BATCH_LIMIT", "7"}})})
     EXPECT_PRED_FORMAT2(IsSubstring, R"(compaction-batch-limit: "7")", result.out);
   EXPECT_PRED_FORMAT2(IsSubstring, R"(compaction-batch-limit: "1000")",

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <map>
 
-#include "host/host_config/process.h"
+#include "host/host_config/node_run.h"
 
 namespace quorate::test::verdicts {
 namespace {
@@ -121,7 +121,7 @@ class Verdict : public testing::TestWithParam<size_t> {
   }
 
   static constexpr char kStarted[] = "serving peer traffic";
-  const TempFolder folder_;
+  const TempDir folder_;
   const std::string client_ = new_url(), peer_ = new_url();
   Flags flags_ = {"--name=a",
                   "--data-dir=" + folder_ / "data",
@@ -141,7 +141,7 @@ TEST_P(Verdict, IsThatOfTheStart) {
   if (!row.flag.empty()) flags_.push_back(row.flag);
 
   const auto before = row.data == kRunning ? std::nullopt : std::optional(modification_times());
-  const Result check = run(flags_, {{"QUORATE_CHECK_CONFIG", "true"}});
+  const Ended check = run(flags_, {{"QUORATE_CHECK_CONFIG", "true"}});
   EXPECT_TRUE(!before || *before == modification_times());
   if (row.error.empty() || row.refuser == kOnlyStart) {
     ASSERT_EQ(check.code, 0) << check.err;

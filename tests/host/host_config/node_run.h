@@ -10,22 +10,6 @@
 
 namespace quorate::test {
 
-// A folder of its own, removed at the end.
-class TempFolder {
- public:
-  TempFolder();
-  ~TempFolder();
-  const std::string& path() const { return path_; }
-  std::string operator/(const std::string& name) const { return path_ + "/" + name; }
-  // Writes a file below it and returns its path.
-  std::string write(const std::string& name, const std::string& text) const;
-
- private:
-  std::string path_;
-};
-
-std::string read_file(const std::string& path);
-
 // A Process of the node's binary, without this process's settings.
 class NodeRun : private TempDir, public Process {
  public:
@@ -40,11 +24,6 @@ class NodeRun : private TempDir, public Process {
 };
 
 // Runs it to its end.
-struct Result {
-  int code;
-  std::string out;
-  std::string err;
-};
-Result run(const std::vector<std::string>& arguments, const NodeRun::Environment& environment = {});
+Ended run(const std::vector<std::string>& arguments, const NodeRun::Environment& environment = {});
 
 }  // namespace quorate::test

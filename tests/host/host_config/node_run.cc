@@ -1,37 +1,6 @@
-#include "host/host_config/process.h"
-
-#include <cstdlib>
-#include <filesystem>
-#include <fstream>
-#include <sstream>
-#include <stdexcept>
+#include "host/host_config/node_run.h"
 
 namespace quorate::test {
-
-TempFolder::TempFolder() {
-  char name[] = "/tmp/quorate-config-XXXXXX";
-  if (mkdtemp(name) == nullptr) throw std::runtime_error("mkdtemp failed");
-  path_ = name;
-}
-
-TempFolder::~TempFolder() {
-  std::error_code ignored;
-  std::filesystem::remove_all(path_, ignored);
-}
-
-std::string TempFolder::write(const std::string& name, const std::string& text) const {
-  std::string path = path_ + "/" + name;
-  std::filesystem::create_directories(std::filesystem::path(path).parent_path());
-  std::ofstream(path) << text;
-  return path;
-}
-
-std::string read_file(const std::string& path) {
-  std::ostringstream text;
-  text << std::ifstream(path).rdbuf();
-  return text.str();
-}
-
 namespace {
 
 constexpr Millis kTimeout(30'000);
@@ -59,7 +28,7 @@ bool NodeRun::wait_for(const std::string& text) {
 
 int NodeRun::wait() { return Process::wait(kTimeout).value_or(-1); }
 
-Result run(const std::vector<std::string>& arguments, const NodeRun::Environment& environment) {
+Ended run(const std::vector<std::string>& arguments, const NodeRun::Environment& environment) {
   NodeRun process(arguments, environment);
   int code = process.wait();
   return {code, process.out(), process.err()};
