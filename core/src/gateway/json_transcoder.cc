@@ -5,7 +5,7 @@
 #include <charconv>
 #include <utility>
 
-#include "wire/base64.h"
+#include "quorate/plugin/base64.h"
 #include "wire/json.h"
 #include "wire/primitive.h"
 
@@ -161,10 +161,10 @@ void JsonTranscoder::write_base64(std::string_view part, std::string* out) {
     carry_ += fill;
     part.remove_prefix(fill.size());
     if (carry_.size() < 3 && !is_last) return;
-    wire::append_base64(carry_, out);
+    plugin::append_base64(carry_, out);
   }
   const size_t whole = is_last ? part.size() : part.size() / 3 * 3;
-  wire::append_base64(part.substr(0, whole), out);
+  plugin::append_base64(part.substr(0, whole), out);
   carry_ = part.substr(whole);
   if (is_last) *out += '"';
 }

@@ -2,9 +2,9 @@
 
 #include <utility>
 
+#include "quorate/plugin/base64.h"
 #include "server/rpc/admin.h"
 #include "telemetry/log.h"
-#include "wire/base64.h"
 #include "wire/codec.h"
 
 namespace quorate::server {
@@ -102,7 +102,7 @@ std::optional<std::string> RootSetup::next_change() const {
 
   if (root == nullptr) {
     std::string hash;
-    wire::append_base64(parts_.status.pending_root_hash(), &hash);
+    plugin::append_base64(parts_.status.pending_root_hash(), &hash);
     return encode_change(auth::Change::kUserAdd,
                          api::AuthUserAddRequest{.name = auth::kRoot, .hashedPassword = hash});
   }

@@ -4,8 +4,6 @@
 
 namespace quorate::wire {
 
-void append_base64(std::string_view bytes, std::string* out) { plugin::append_base64(bytes, out); }
-
 bool decode_base64(std::string_view text, Arena& arena, std::string_view* bytes) {
   *bytes = {};
   auto* out = static_cast<char*>(arena.try_allocate(plugin::max_decoded_size(text), 1));

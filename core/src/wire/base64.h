@@ -1,15 +1,11 @@
-// RFC 4648 base64.
+// Decodes base64 (RFC 4648) into an arena. quorate/plugin/base64.h encodes it.
 #pragma once
 
-#include <string>
 #include <string_view>
 
 #include "wire/arena.h"
 
 namespace quorate::wire {
-
-// Appends, standard alphabet, with padding.
-void append_base64(std::string_view bytes, std::string* out);
 
 // Decodes into `arena`. Takes the standard or the URL-safe alphabet (not both), padded, or unpadded when the
 // length says so; line breaks inside are ignored. False if it is anything else or the arena is full.

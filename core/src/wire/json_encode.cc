@@ -1,9 +1,9 @@
 #include <array>
 #include <charconv>
 
+#include "quorate/plugin/base64.h"
 #include "quorate/plugin/json_string.h"
 #include "wire/access.h"
-#include "wire/base64.h"
 #include "wire/json.h"
 #include "wire/primitive.h"
 
@@ -52,7 +52,7 @@ void append_value(const Field& f, const void* at, std::string* out) {
       return;
     case Kind::kBytes:
       *out += '"';
-      append_base64(load<std::string_view>(at), out);
+      plugin::append_base64(load<std::string_view>(at), out);
       *out += '"';
       return;
     case Kind::kMessage:

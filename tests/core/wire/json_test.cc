@@ -8,6 +8,7 @@
 
 #include "api/messages.h"
 #include "core/wire/random_message.h"
+#include "quorate/plugin/base64.h"
 #include "wire/base64.h"
 #include "wire/codec.h"
 
@@ -294,7 +295,7 @@ TEST(Base64, BothAlphabetsPaddedOrNot) {
   RandomMessages random(test_seed());
   for (int i = 0; i < 1000; i++) {
     std::string bytes = random.bytes(), text;
-    append_base64(bytes, &text);
+    plugin::append_base64(bytes, &text);
     EXPECT_EQ(text.size(), (bytes.size() + 2) / 3 * 4);
     ASSERT_TRUE(decode_base64(text, arena, &b));
     ASSERT_EQ(b, bytes);

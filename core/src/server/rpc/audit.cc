@@ -4,10 +4,10 @@
 #include <vector>
 
 #include "api/ids.h"
+#include "quorate/plugin/base64.h"
 #include "server/rpc/service_context.h"
 #include "telemetry/log.h"
 #include "v2/request.h"
-#include "wire/base64.h"
 #include "wire/primitive.h"
 
 namespace quorate::server {
@@ -31,7 +31,7 @@ class Record {
     add({name, shown});
     if (!wire::valid_utf8(shown)) {
       std::string base64;
-      wire::append_base64(shown, &base64);
+      plugin::append_base64(shown, &base64);
       add({name + "-base64", base64});
     }
     if (shown.size() < bytes.size()) add({name + "-size", bytes.size()});

@@ -2,8 +2,8 @@
 // they are hashed and checked before anything is proposed.
 #include "auth/tokens.h"
 #include "peer/hello.h"
+#include "quorate/plugin/base64.h"
 #include "server/services/services.h"
-#include "wire/base64.h"
 
 namespace quorate::server::users {
 namespace {
@@ -62,7 +62,7 @@ void propose_without_password(const Ref<UnaryCall>& call, Change change, std::st
   Request request;
   if (!decode_call(*call, arena, &request)) return;
   std::string base64;
-  wire::append_base64(hash, &base64);
+  plugin::append_base64(hash, &base64);
   if (!hash.empty()) request.hashedPassword = base64;
   request.password = {};
   propose_change(call->context(), call, change, wire::encode_to_string(request));
