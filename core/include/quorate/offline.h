@@ -49,10 +49,10 @@ struct SavedMember {
   SalvageLoss loss{};
 };
 
-// Passes a snapshot file to `output`, which may throw. Only a majority could say which entries of the log are
-// committed, so all are applied, as with --force-new-cluster. REQUIRES: the directories are a copy, which
-// must never be started afterwards. A salvage saves the latest state that is intact, or if there is none,
-// the intact records.
+// Passes a snapshot file to `output`, which may throw. Only a majority could determine which entries of the
+// log are committed, so all are applied, as with --force-new-cluster. REQUIRES: the directories are a copy,
+// which must never be started afterwards. A salvage saves the latest state that is intact, or if there is
+// none, the intact records.
 plugin::Status save_copied_member(const MigrateEnvironment& environment, const NodeOptions& copy,
                                   Salvage salvage, NewSha256 new_sha256,
                                   const std::function<void(std::string_view)>& output, SavedMember* out);

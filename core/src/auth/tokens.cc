@@ -108,7 +108,7 @@ bool TokenTable::needs_confirmation(uint64_t now_ns) const {
 
 void TokenTable::add(const std::string& digest, Identity identity, uint64_t now_ns) {
   if (!current_at_ns_ || by_digest_.contains(digest)) return;
-  // Confirmations take some time, which must not shorten a new token's life.
+  // Confirmations take some time, which must not shorten a new token's lifetime.
   const uint64_t since_ns = std::min(now_ns, *current_at_ns_ + 2 * confirm_interval_ns());
   insert({digest, std::make_shared<const Identity>(std::move(identity)), since_ns}, now_ns);
 }

@@ -2,7 +2,7 @@
 //
 // A login goes through the log, so every member learns the token. The entry holds only its digest, and no
 // time, since clocks may differ. A member that applies it late dates the token from when it last knew that it
-// had applied all committed entries, so that a token does not come back to life there.
+// had applied all committed entries, so that a token does not become valid again there.
 //
 // [loop]
 #pragma once
@@ -45,7 +45,7 @@ class TokenTable {
   void add(const std::string& digest, Identity identity, uint64_t now_ns);
   // For a login that only this member knows, and whose time is therefore certain.
   void add_local(std::string_view token, Principal principal, uint64_t now_ns);
-  // Null: unknown or expired. A use extends the life of a cluster user's token. An external user's is not
+  // Null: unknown or expired. A use extends the lifetime of a cluster user's token. An external user's is not
   // extended, so that the plugin is asked again from time to time.
   std::shared_ptr<const Identity> find(std::string_view token, uint64_t now_ns);
   void clear();

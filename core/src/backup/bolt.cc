@@ -266,7 +266,7 @@ class BoltReader::Walk {
 Status BoltReader::read_meta(uint64_t size) {
   std::optional<Meta> best;
   bool has_magic = false;
-  // Page 1 is found by trying each page size, because page 0, which would say it, may be the damaged one.
+  // Page 1 is found by trying each page size, because page 0, which records it, may be the damaged one.
   for (uint64_t offset = 0; offset <= kMaxPageBytes; offset = offset == 0 ? kMinPageBytes : offset * 2) {
     if (best && offset != best->page_bytes) continue;
     Meta meta{};

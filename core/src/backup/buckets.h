@@ -31,7 +31,7 @@ std::string json_of(const Member& member);
 // Without those that are malformed or cannot be read.
 std::vector<Member> read_members(const BoltReader& database);
 
-// What a database says beside its keys and state records.
+// What a database holds beside its keys and state records.
 struct Summary {
   int64_t revision = 1;
   int64_t compacted = -1;  // never

@@ -223,8 +223,8 @@ Status LogReader::read_snap_file(const std::string& directory, Snapshot* snapsho
   return {};
 }
 
-// The log says who is a member. The database only adds details: after a restore by etcd 3.4 it still lists
-// the cluster that was saved.
+// The log determines who is a member. The database only adds details: after a restore by etcd 3.4 it still
+// lists the cluster that was saved.
 Status LogReader::find_members(const Snapshot& snapshot, const BoltReader& database) {
   std::map<uint64_t, Member> known;
   Status status = database.for_each(kMembersBucket, [&](std::string_view, std::string_view json) {

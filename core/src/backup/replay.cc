@@ -161,7 +161,7 @@ Status Replay::finish(std::string* header) {
   StateWriter state(&writer_);
   for (const auto& [name, record] : records_)
     if (Status s = state.add(name, record); !s.ok()) return s;
-  // Whoever restores the file chooses the members anew, and is told of those that are left out.
+  // Whoever restores the file chooses the members anew, and is notified of those that are left out.
   state.finish({revision_, compacted_, base_.summary().applied, {}}, members_);
   *header = BoltWriter::header(writer_.finish());
   return flush(0);

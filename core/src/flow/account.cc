@@ -174,7 +174,7 @@ bool Account::has_waiters() const {
 
 void Account::push_response(Waiter& waiter, Place place) {
   if (!has_large_waiters()) is_stuck_ = false;
-  // What can never fit is told so at once, and not after the others.
+  // What can never fit is refused at once, and not after the others.
   if (is_serving() && judge(waiter.demand().required()).refusal == Refusal::kTooLarge) place = Place::kFront;
   queues_[kind_of(waiter.demand())].push(this, waiter, place);
   on_change();

@@ -62,7 +62,7 @@ class Account final : public Resource, public TransportAccount {
   // Both are borrowed until detach().
   void attach(RemotePool* pool, Link* link);
   void detach();
-  // Output is charged here until a report says that the transport has it. False: its call must fail.
+  // Output is charged here until a report confirms that the transport has it. False: its call must fail.
   bool charge_output(uint64_t bytes);
   void on_report(const TransportReport& report, uint64_t delivered);
   // So much more output may be on its way without counting as queued.

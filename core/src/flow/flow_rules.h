@@ -19,7 +19,7 @@ struct Limits {
   uint64_t review_ns = 250'000'000;
 };
 
-// What is fixed for the life of a connection.
+// What is fixed for the lifetime of a connection.
 struct Terms {
   bool is_client = false;  // only clients are throttled and closed
   uint64_t budget = 0;     // 0: Limits::connection_budget, plus what `max_message` has beyond the usual
@@ -31,7 +31,7 @@ struct Usage {
   uint64_t charged = 0;
   uint64_t kept = 0;     // the part of `charged` that no reading frees, such as watches
   uint64_t blocked = 0;  // queued for a socket that is full
-  uint64_t granted = 0;  // promised to responses that are being produced
+  uint64_t granted = 0;  // reserved for responses that are being produced
   uint64_t planned = 0;  // the outlines of large transactions' responses
   uint64_t open_calls = 0, long_lived_calls = 0;
   uint64_t sent = 0;       // to its socket, ever
@@ -213,7 +213,7 @@ constexpr bool is_stalled(const Limits& limits, const Usage& usage, uint64_t unr
 }
 
 // Throttled clients get a higher allowance one at a time, the lowest rank first. One that has had a raise or
-// has waited for long is probably frozen, and a crowd of those must not delay a newcomer.
+// has waited for long is probably frozen, and many of those must not delay a newcomer.
 using Rank = std::pair<uint64_t, uint32_t>;
 constexpr Rank rank_for_allowance(const Usage& usage, const Reader& reader) {
   return {usage.allowance, reader.throttled_reviews};

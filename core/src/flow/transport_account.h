@@ -34,7 +34,7 @@ class TransportAccount : public plugin::Room {
   ~TransportAccount() = default;
 };
 
-// What the two sides of a connection on an I/O thread tell each other.
+// What the two sides of a connection on an I/O thread report to each other.
 struct TransportReport {
   uint64_t charged = 0, open_calls = 0, blocked = 0, sent = 0;
 };

@@ -1,11 +1,11 @@
-// A request with its whole body, and the way to answer it: at once, later, or as a stream.
+// A request with its whole body, and the way to respond to it: at once, later, or as a stream.
 //
 //   router.add(ListenerRole::kClient, "/slow", [](plugin::Ref<Exchange> exchange) {
 //     start_work([exchange](std::string result) { exchange->respond(200, kJson, result); });
 //   });
 //
 // Keep the Ref for as long as you need it. Once the response is complete or the client has left, the methods
-// that answer do nothing. [loop]
+// that respond do nothing. [loop]
 #pragma once
 
 #include <functional>

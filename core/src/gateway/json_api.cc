@@ -46,7 +46,7 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
     send_head(http_.get(), allow_origin_, 101, std::span(kProtocol, has_bearer ? 1 : 0), 0);
     is_websocket_ = is_started_ = true;
   }
-  // Returns the reader for the transport, or null if the server has answered already.
+  // Returns the reader for the transport, or null if the server has responded already.
   plugin::HttpReader* start(plugin::CallHandler* calls, const plugin::CallInfo& info) {
     calls->on_call(info, this, server_.out());
     if (!server_ && !ending_) return refuse(GrpcCode::kInternal, "no handler accepted the call");

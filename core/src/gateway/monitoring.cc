@@ -98,7 +98,7 @@ constexpr std::array kChecks = {
     Check{"readyz", "non_learner", check_learner},
 };
 
-// A request that waits for its checks. It lets go of the request's memory as soon as the client leaves.
+// A request that waits for its checks. It releases the request's memory as soon as the client leaves.
 struct Pending {
   Ref<Exchange> exchange;      // null: the client has left
   std::vector<size_t> checks;  // of kChecks

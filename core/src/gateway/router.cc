@@ -64,7 +64,7 @@ void Router::on_request(const plugin::HttpRequest& head, plugin::HttpWriter* wri
   *out = route->handler(request, writer);
 }
 
-// False: the request has been answered.
+// False: a response has been sent.
 bool Router::admit(Request* request, plugin::HttpWriter* writer) const {
   const std::string_view authority = text(request->head.authority);
   if (request->head.connection->info().secure == 0 && !allows_all(access_.host_whitelist) &&

@@ -1,5 +1,5 @@
 // Routes the HTTP requests of all listeners by listener role and path. On client listeners it first applies
-// --host-whitelist and --cors and answers OPTIONS. An unknown path gets 404.
+// --host-whitelist and --cors and handles OPTIONS. An unknown path gets 404.
 //
 // Add all routes before the loop runs. The router must outlive the sessions. [loop]
 #pragma once

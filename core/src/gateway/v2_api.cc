@@ -121,7 +121,7 @@ bool has_peer_scheme(std::string_view url) {
   return scheme == "http" || scheme == "https" || scheme == "unix" || scheme == "unixs";
 }
 
-// False: the request has been answered. `methods`: as the Allow header lists them.
+// False: a response has been sent. `methods`: as the Allow header lists them.
 bool allows(Exchange& exchange, std::string_view methods) {
   const std::string list = std::string(",").append(methods).append(",");
   if (list.find("," + exchange.method() + ",") != std::string::npos) return true;
@@ -242,7 +242,7 @@ class V2Api {
                                 });
   }
 
-  // False: the request has been answered.
+  // False: a response has been sent.
   bool read_peer_urls(Exchange& exchange, wire::Arena& arena, wire::Repeated<std::string_view>* out) {
     const std::string_view type = exchange.header("content-type");
     if (type.substr(0, type.find(';')) != kJson) {
@@ -337,7 +337,7 @@ class V2Api {
                   }});
   }
 
-  // Answers errors itself.
+  // Sends error responses itself.
   template <typename Response, typename Done>
   void ask(const Ref<Exchange>& exchange, MethodId method, Buffer request, Done done) {
     call(exchange, method, std::move(request),

@@ -58,7 +58,7 @@ void charge_share(int64_t* due_ns, int64_t paid_at_ns, uint64_t now_ns, const Ca
   *due_ns = (paid_at_ns > now ? std::max(*due_ns, now - kSavedNs) : now) + kShares * cost_ns(bytes, rate);
 }
 
-// Until one of a caller's lists has been answered, only a few begin at once.
+// Until one of a caller's lists has completed, only a few begin at once.
 int64_t estimate(const CallerLimit& limit, const Demand& demand, uint64_t previous_bytes) {
   constexpr double kFirstListsPerSecond = 8, kMaxGuess = 1e12;
   if (previous_bytes != 0 || !demand.is_list || !limit.enforce) return static_cast<int64_t>(previous_bytes);

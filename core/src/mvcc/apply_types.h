@@ -43,7 +43,7 @@ class Apply {
   virtual ~Apply() = default;
   virtual int64_t revision() const = 0;  // that reads see: the current one, plus 1 once something was changed
   virtual std::optional<KeyVersion> get(std::string_view key) const = 0;
-  // Calls visit for each live key in order, until it answers false, or the walk is over.
+  // Calls visit for each live key in order, until it returns false, or the walk is over.
   virtual void scan(const api::Interval&,
                     const std::function<bool(std::string_view key, const KeyVersion&)>& visit,
                     Walk* walk = nullptr) const = 0;

@@ -97,7 +97,7 @@ class HistoryCompaction {
   std::deque<Superseded> superseded_;  // due ascending
   std::deque<Superseded> buried_;      // tombstones, due ascending
   // Found superseded at recovery: not in the index. A key's in ascending order, and removed in it: were a
-  // tombstone to go before what it buries, a crash between the two would bring the key back.
+  // tombstone to go before the versions it deletes, a crash between the two would bring the key back.
   std::deque<Doomed> doomed_;
   std::deque<Doomed> collected_;  // left the index in this compaction, and are still in the engine
   uint64_t collected_bytes_ = 0;

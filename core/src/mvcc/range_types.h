@@ -89,7 +89,7 @@ class RangeCursor {
   virtual void measure(UniqueFunction<void(const RangeTotals&)> done) = 0;
   // Gives about `max_bytes` of records, but at least one; a large one comes alone. At the end it gives none.
   virtual void next(uint64_t max_bytes, UniqueFunction<void(const Fetched&)> done) = 0;
-  // Lets next() and again() answer a large part as Fetched::encoded: each record as this protobuf field.
+  // Lets next() and again() return a large part as Fetched::encoded: each record as this protobuf field.
   // REQUIRES: 0 < field < 16, and next() was not called yet.
   virtual void encode_as(uint32_t field) = 0;
   // Gives the result of the last next() again.

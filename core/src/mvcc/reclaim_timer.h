@@ -1,4 +1,4 @@
-// Tells an engine that has a SpaceReclaimer how much data is live, once a second, and runs its steps on
+// Reports to an engine that has a SpaceReclaimer how much data is live, once a second, and runs its steps on
 // Lane::kRead. Does nothing for other engines. [loop]
 #pragma once
 

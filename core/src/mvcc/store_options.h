@@ -67,11 +67,11 @@ struct StoreOptions {
   std::function<void()> on_open_step;     // optional; open() has read some more records
 };
 
-// What writes to the engine meet. Below kFailed the store goes on: batches are kept, reads answered, and the
+// What writes to the engine meet. Below kFailed the store goes on: batches are kept, reads served, and the
 // engine is reopened and given what it lacks until it is healthy again.
 enum class EngineState : uint32_t {
   kHealthy,
-  kNoSpace,     // waiting for room on the disk
+  kNoSpace,     // waiting for disk space
   kFailed,      // final: it lost more than is kept; the node must rebuild its state from the log
   kRecovering,  // an I/O error; being reopened
 };

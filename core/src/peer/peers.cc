@@ -377,7 +377,7 @@ std::optional<api::RpcError> Peers::judge_twin(const Hello& hello, Welcome* welc
   Peer* const peer = at == peers_.end() ? nullptr : at->second.get();
   const bool has_rival = acceptor_.knows_another(hello.from, hello.boot);
   const Verdict verdict = twins_.judge(hello, peer != nullptr ? peer->urls : hello.urls, has_rival);
-  if (verdict == Verdict::kAlone) return std::nullopt;
+  if (verdict == Verdict::kNoTwin) return std::nullopt;
   if (verdict != Verdict::kAtPeerUrl)
     return api::RpcError{api::GrpcCode::kFailedPrecondition,
                          std::string(verdict == Verdict::kCopy ? kCopyText : kRunsTwiceText)};

@@ -14,10 +14,10 @@ namespace quorate::peer {
 class TwinGuard {
  public:
   enum class Verdict : uint8_t {
-    kAlone,      // admit it
+    kNoTwin,     // admit it
     kAtPeerUrl,  // admit it, and disconnect any other
     kSecond,     // refuse it for now: the other connection may be that of a dead process
-    kCopy,       // refuse it, and tell it to stay out
+    kCopy,       // refuse it, and order it to stay out
   };
 
   // Borrows `dialer`. `hello` makes the greeting for a member's bulk lane.
@@ -41,7 +41,7 @@ class TwinGuard {
   struct Dispute {
     std::map<uint64_t, Refused> refused;  // by boot
     std::vector<std::string> urls;
-    std::unique_ptr<Link> probe;  // shows which process answers at `urls`; younger than all of `refused`
+    std::unique_ptr<Link> probe;  // shows which process responds at `urls`; younger than all of `refused`
   };
   Dispute& dispute_of(MemberId member, const std::vector<std::string>& urls);
   void probe(MemberId member, Dispute& dispute);

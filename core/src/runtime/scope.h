@@ -1,4 +1,4 @@
-// Ties callbacks and timers to the life of their owner.
+// Ties callbacks and timers to the lifetime of their owner.
 //
 // [loop]
 #pragma once

@@ -26,7 +26,7 @@ void Server::assemble_pipeline() {
   };
   r.leader_client = std::make_unique<LeaderClient>(
       LeaderClient::Parts{*env_.runtime.executor, *storage_.raft, is_connected, call_member,
-                          std::bind_front(&PeerService::answer_as_leader, &peer_service_)});
+                          std::bind_front(&PeerService::serve_as_leader, &peer_service_)});
   r.member_health = std::make_unique<MemberHealth>(
       MemberHealth::Parts{env_.runtime.executor->clock(), env_.options, *storage_.raft, state_, *storage_.wal,
                           *r.appender, repair_.snapshots(), is_connected, env_.host.stuck_read_ns},

@@ -319,7 +319,7 @@ bool Bootstrap::warn_if_peer_urls_differ() const {
 
 void Bootstrap::warn_if_initial_cluster_differs() const {
   const NodeOptions& options = env_.options;
-  // Without the flag, the list holds this member alone.
+  // Without the flag, the list holds only this member.
   if (options.initial_cluster.size() < 2 || options.force_new_cluster) return;
   std::set<std::string> given, stored;
   for (const auto& [name, urls] : options.initial_cluster) given.insert(urls.begin(), urls.end());

@@ -12,23 +12,23 @@ namespace quorate::server {
 Cluster::Hooks PeerService::cluster_hooks() {
   Cluster::Hooks hooks;
   hooks.answer = [this](const AskCall& call, Cluster::Answered done) {
-    answer_as_leader(call, std::move(done));
+    serve_as_leader(call, std::move(done));
   };
-  hooks.on_request = [this](peer::Request& request, peer::Answer& answer) {
+  hooks.on_request = [this](peer::Request& request, peer::Answer& respond) {
     if (request.method == peer::kCallMethod) {
-      carry_out(context_, responses_, request, std::move(answer));
+      carry_out(context_, responses_, request, std::move(respond));
     } else if (request.method == peer::kResponseMethod) {
-      responses_.on_part_request(request.from, request.message, std::move(answer));
+      responses_.on_part_request(request.from, request.message, std::move(respond));
     } else if (request.method == peer::kAuthorizeMethod) {
-      give_decision(context_, request, std::move(answer));
+      give_decision(context_, request, std::move(respond));
     } else if (request.method == peer::kInspectMethod) {
-      inspect::describe_to_peer(context_, request.message, std::move(answer));
+      inspect::describe_to_peer(context_, request.message, std::move(respond));
     } else if (request.method == peer::kLoadMethod) {
-      inspect::report_load_to_peer(context_, request.message, std::move(answer));
+      inspect::report_load_to_peer(context_, request.message, std::move(respond));
     } else if (request.method == peer::kConsentMethod) {
-      answer({}, standby::answer_consent(context_, request.message));
+      respond({}, standby::consent_response(context_, request.message));
     } else {
-      return repair_.on_request(request, answer);
+      return repair_.on_request(request, respond);
     }
     return true;
   };
@@ -44,7 +44,7 @@ Cluster::Hooks PeerService::cluster_hooks() {
   return hooks;
 }
 
-void PeerService::answer_as_leader(const AskCall& call, Cluster::Answered done) {
+void PeerService::serve_as_leader(const AskCall& call, Cluster::Answered done) {
   switch (call.question) {
     case Question::kChangeMembers:
       return cluster::decide_change(context_, call, std::move(done));

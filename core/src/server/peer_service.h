@@ -1,5 +1,5 @@
 // Serves what other members ask of this one beyond Raft's own messages: requests that only the leader can
-// answer, proxied client calls, state comparisons and snapshot chunks.
+// serve, proxied client calls, state comparisons and snapshot chunks.
 //
 // [loop]
 #pragma once
@@ -28,7 +28,7 @@ class PeerService {
 
   // The hooks for the Cluster, except on_fatal and is_busy, which concern the whole node.
   Cluster::Hooks cluster_hooks();
-  void answer_as_leader(const AskCall& call, Cluster::Answered done);
+  void serve_as_leader(const AskCall& call, Cluster::Answered done);
   void store_note(const std::string& note);
   ProxiedResponses& responses() { return responses_; }
 

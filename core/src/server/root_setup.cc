@@ -60,7 +60,7 @@ void RootSetup::start() {
   warn_if_open();
 }
 
-// All founders propose the same steps. Each step succeeds once, and the state says which is next.
+// All founders propose the same steps. Each step succeeds once, and the state determines which is next.
 void RootSetup::step() {
   if (parts_.status.is_halted()) return;
   if (!hooks_.is_caught_up() || !parts_.status.is_state_good()) return step_later();

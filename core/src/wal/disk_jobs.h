@@ -1,4 +1,4 @@
-// Runs the log's blocking file operations on the executor's helper threads, except the writes of batches.
+// Runs the log's blocking file operations on the executor's worker threads, except the writes of batches.
 //
 // A job keeps its owner alive until it has ended. The owner holds the directory's lock file, so no other log
 // can open the directory while a job may still change it. After close(), jobs that were started still do

@@ -1,7 +1,7 @@
 // The spare files from which the log's next segments are made.
 //
 // A spare has its disk space already. So a full disk usually shows when a spare is created, while the log can
-// refuse an append and still has room for votes. Recycled segments are used first, because their blocks have
+// refuse an append and still has space for votes. Recycled segments are used first, because their blocks have
 // been written and need no zero-filling.
 //
 // [loop] The pool creates spares in the background. The writer creates one itself when it cannot go on

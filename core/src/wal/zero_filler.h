@@ -4,7 +4,7 @@
 // double the bytes written, which pays only while batches are small.
 //
 // Zeros must never overwrite a batch. So while a fill is active, the writer stays before its start. If the
-// writer gets there first, it calls the fill off, or waits if the helper thread has begun. One atomic
+// writer gets there first, it calls the fill off, or waits if the worker thread has begun. One atomic
 // exchange decides which of the two it is.
 //
 // [loop] At most one fill is active.
@@ -49,7 +49,7 @@ class ZeroFiller {
 
   uint64_t mean_batch_bytes_ = 0;  // a moving average
   uint64_t sequence_ = 0, segment_bytes_ = 0, filled_to_ = 0;
-  // Of the active fill. Whoever sets the flag first, the helper thread or make_way(), has the range.
+  // Of the active fill. Whoever sets the flag first, the worker thread or make_way(), has the range.
   uint64_t start_ = 0;
   std::shared_ptr<std::atomic<bool>> is_claimed_;
 };

@@ -320,7 +320,7 @@ void CatchUp::finish_read(Read& read) {
 }
 
 // The store has reported the damage. A member that can be repaired ends its streams before the one retry, and
-// their clients resume elsewhere. Otherwise the watch ends as compacted: clients answer that by listing
+// their clients resume elsewhere. Otherwise the watch ends as compacted: clients react to that by listing
 // again, whereas Go's client reports no error for any other cancellation.
 void CatchUp::on_damaged_history(Read& read) {
   LagQueue retried;

@@ -44,7 +44,7 @@ class RecentEvents {
 
   void add(EventRef event, std::string_view key, uint64_t now_ns);
   // The same for an event whose previous value is to be read, if there is memory for that.
-  // REQUIRES: read_previous() follows in this turn of the loop.
+  // REQUIRES: read_previous() follows in this iteration of the loop.
   void add_cold(EventRef event, const mvcc::Event& source, uint64_t now_ns);
   void read_previous(mvcc::Store& store);
 

@@ -66,7 +66,7 @@ Stream::~Stream() {
   block(false);
   parts_.runtime.executor->cancel(progress_timer_);
   int64_t cost = compacted_ == nullptr ? 0 : kIdBytes * static_cast<int64_t>(compacted_->size());
-  for (uint32_t i = 0; i < WatcherIndex::kRemovalsPerTurn && !watchers_.empty(); ++i) {
+  for (uint32_t i = 0; i < WatcherIndex::kRemovalsPerIteration && !watchers_.empty(); ++i) {
     Watcher& watcher = *watchers_.begin();
     watchers_.erase(watchers_.begin());
     cost += cost_of(*watcher.group);
@@ -147,7 +147,7 @@ bool Stream::create(const api::WatchCreateRequest& r, int64_t present) {
     refuse(kDuplicateId);
     return true;
   }
-  if (!parts_.index.has_room_for(interval)) {
+  if (!parts_.index.can_add(interval)) {
     refuse(kLongKeys);
     return true;
   }

@@ -42,12 +42,12 @@ class Stream {
 
   // In the middle of a response: it takes no requests before StreamSink::on_idle.
   bool is_busy() const { return large_ != nullptr; }
-  // Each answers through the sink. False: the client is over its budget; nothing was answered.
+  // Each responds through the sink. False: the client is over its budget; nothing was sent.
   // A watch from now begins behind `present`, if the store has not reached that revision yet.
   bool create(const api::WatchCreateRequest&, int64_t present = 0);
   void cancel(int64_t id);
   void request_progress();
-  // Answers a request for a watch with a refusal.
+  // Refuses a request for a watch.
   void refuse(std::string_view reason);
   // Shows up to `count` watchers, from the id `first` on, with etcd's conventions for their keys. Returns the
   // id of the next one.
@@ -60,7 +60,7 @@ class Stream {
   bool suspend(int64_t id);
   // It catches up from where it was suspended.
   void resume(int64_t id);
-  // The sink has room again.
+  // The sink can take output again.
   void on_writable();
 
   // ---- For the hub's parts: flow control

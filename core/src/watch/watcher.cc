@@ -22,8 +22,8 @@ EventRef pack(std::span<const EventRef> events, bool previous) {
 std::span<const EventRef> Pending::to_pack() {
   constexpr size_t kMany = 512;
   constexpr uint64_t kSmall = 256;  // bytes, on average: larger ones are sent as they are
-  std::vector<EventRef>& events = owed_->events;
-  size_t& packed = owed_->packed;
+  std::vector<EventRef>& events = queue_->events;
+  size_t& packed = queue_->packed;
   packed = std::min(packed, events.size());
   if (events.size() - packed < kMany) return {};
   while (events[packed]->revision != events.back()->revision) ++packed;
@@ -37,8 +37,8 @@ std::span<const EventRef> Pending::to_pack() {
 }
 
 void Pending::pack(EventRef all) {
-  owed_->events.resize(owed_->packed++);
-  owed_->events.push_back(std::move(all));
+  queue_->events.resize(queue_->packed++);
+  queue_->events.push_back(std::move(all));
 }
 
 void Watcher::advance_to(int64_t revision) {

@@ -53,22 +53,22 @@ using GroupHook = boost::intrusive::list_base_hook<boost::intrusive::tag<struct 
 using IdHook = boost::intrusive::set_base_hook<boost::intrusive::tag<struct IdTag>,
                                                boost::intrusive::optimize_size<true>>;
 
-// Events that a watcher is owed. Most are owed none, and cost a pointer.
+// Events that wait to be sent to a watcher. Most have none, and cost a pointer.
 class Pending {
  public:
-  bool empty() const { return owed_ == nullptr || owed_->events.empty(); }
+  bool empty() const { return queue_ == nullptr || queue_->events.empty(); }
   void push_back(const EventRef& event, uint64_t size) {
-    if (owed_ == nullptr) owed_ = std::make_unique<Owed>();
-    owed_->events.push_back(event);
-    owed_->bytes += size;
+    if (queue_ == nullptr) queue_ = std::make_unique<Queue>();
+    queue_->events.push_back(event);
+    queue_->bytes += size;
   }
   // Since it was empty.
-  uint64_t bytes() const { return owed_ == nullptr ? 0 : owed_->bytes; }
+  uint64_t bytes() const { return queue_ == nullptr ? 0 : queue_->bytes; }
   // REQUIRES: not empty.
-  const std::vector<EventRef>& events() const { return owed_->events; }
+  const std::vector<EventRef>& events() const { return queue_->events; }
   // Drops those of `revision` and later ones.
   void take_back(int64_t revision) {
-    while (!empty() && owed_->events.back()->revision >= revision) owed_->events.pop_back();
+    while (!empty() && queue_->events.back()->revision >= revision) queue_->events.pop_back();
     if (empty()) clear();
   }
   // A delete of a large range makes very many events, and a message of a million pieces would stop the loop.
@@ -78,20 +78,20 @@ class Pending {
   // The memory serves the next events, unless this was a burst.
   void clear() {
     constexpr size_t kKept = 16;
-    if (owed_ == nullptr) return;
-    owed_->events.clear();
-    owed_->packed = 0;
-    owed_->bytes = 0;
-    if (owed_->events.capacity() > kKept) owed_.reset();
+    if (queue_ == nullptr) return;
+    queue_->events.clear();
+    queue_->packed = 0;
+    queue_->bytes = 0;
+    if (queue_->events.capacity() > kKept) queue_.reset();
   }
 
  private:
-  struct Owed {
+  struct Queue {
     std::vector<EventRef> events;
     size_t packed = 0;  // so many of them are not looked at again
     uint64_t bytes = 0;
   };
-  std::unique_ptr<Owed> owed_;
+  std::unique_ptr<Queue> queue_;
 };
 
 // Whether one response may have several revisions. Some clients read only the first event of each.
@@ -116,7 +116,7 @@ struct Watcher : GroupHook, IdHook {
   bool is_dirty = false;              // in Stream::dirty_
   bool keeps_pending = false;         // it has waited its turn for them, so a full stream does not drop them
   int64_t id = 0;
-  int64_t start = 0;         // the revision that it asked for: no progress is told before; 0: none
+  int64_t start = 0;         // the revision that it asked for: no progress is reported before; 0: none
   std::unique_ptr<Lag> lag;  // null: synced
   bool has_begun(int64_t revision) const {
     return !is_suspended && start <= revision && next_ <= revision + 1;

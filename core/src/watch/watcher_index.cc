@@ -27,8 +27,8 @@ const Group& WatcherIndex::group_of(const api::Interval& interval) {
   return *points_.emplace(KeyRange(interval)).first;
 }
 
-// A client's own limit is no help against a crowd, each of whom holds a little less.
-bool WatcherIndex::has_room_for(const api::Interval& interval) const {
+// A client's own limit is no help against many clients, each of which holds a little less.
+bool WatcherIndex::can_add(const api::Interval& interval) const {
   const uint64_t more = long_part(KeyRange::bytes_of(interval));
   return more == 0 || long_keys_bytes_ + more <= options_.long_keys_bytes;
 }
@@ -93,7 +93,7 @@ void WatcherIndex::schedule_removals() {
   if (ended_.empty() || std::exchange(removals_scheduled_, true)) return;
   executor_.post(scope_.guard([this] {
     removals_scheduled_ = false;
-    remove_ended(kRemovalsPerTurn);
+    remove_ended(kRemovalsPerIteration);
     schedule_removals();
   }));
 }

@@ -19,14 +19,14 @@ namespace quorate::watch {
 class WatcherIndex {
  public:
   // Removing a watcher of a range takes microseconds, so those of a large stream go in slices.
-  static constexpr uint32_t kRemovalsPerTurn = 256;
+  static constexpr uint32_t kRemovalsPerIteration = 256;
 
   WatcherIndex(Executor& executor, const Options& options, EventSource& source, CatchUp& catch_up)
       : executor_(executor), options_(options), source_(source), catch_up_(catch_up) {}
   // REQUIRES: no stream is left.
   ~WatcherIndex();
 
-  bool has_room_for(const api::Interval& interval) const;
+  bool can_add(const api::Interval& interval) const;
   Watcher& add(Stream& stream, const api::Interval& interval, int64_t first_revision);
   // Destroys it. REQUIRES: its stream no longer has it.
   void remove(Watcher& watcher);

@@ -2,7 +2,7 @@
 //
 // There are two ways to find them. A scan of history costs every record since the start, in the range or not.
 // A walk of the index costs every key of the range, changed or not. Which is cheaper shows only afterwards,
-// so a wide range tries both: whatever the scan wastes, the walk may spend, and the first to finish answers.
+// so a wide range tries both: whatever the scan wastes, the walk may spend, and the first to finish wins.
 #include <algorithm>
 
 #include "base/buggify.h"

@@ -66,14 +66,14 @@ void PartBuilder::read_missing() {
   wants.reserve(missing_.size());
   for (const uint32_t i : missing_) wants.push_back({items_[i].version.mod, false, places_[i].size, this, i});
   store_.bulk().read(
-      std::move(wants), [self = shared_from_this()](const auto& answers) { self->finish(answers); },
+      std::move(wants), [self = shared_from_this()](const auto& results) { self->finish(results); },
       std::move(wanted_));
 }
 
-void PartBuilder::finish(const std::vector<ColdReader::Answer>& answers) {
-  for (size_t i = 0; i < answers.size(); ++i) {
+void PartBuilder::finish(const std::vector<ColdReader::Answer>& results) {
+  for (size_t i = 0; i < results.size(); ++i) {
     FoundKey& item = items_[missing_[i]];
-    if (!answers[i].status.ok()) return done_(store_.failed_read(item.version.mod, answers[i].status));
+    if (!results[i].status.ok()) return done_(store_.failed_read(item.version.mod, results[i].status));
     const Place& place = places_[missing_[i]];
     const uint8_t* const end = bytes_ + place.offset + wire::bytes_field_size(field_, place.size);
     store_.remember(item, {end - place.size, place.size});

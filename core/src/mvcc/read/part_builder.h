@@ -31,7 +31,7 @@ class PartBuilder final : public ColdReader::Destination, public std::enable_sha
   void write(uint32_t place, plugin::ByteView record) override;
   void copy_cached();
   void read_missing();
-  void finish(const std::vector<ColdReader::Answer>& answers);
+  void finish(const std::vector<ColdReader::Answer>& results);
 
   ReadContext& store_;
   const std::span<FoundKey> items_;

@@ -23,7 +23,7 @@ struct RangePlan {
 };
 bool passes_filters(const RangeQuery& query, const KeyVersion& version);
 int64_t sort_key(SortTarget target, const KeyVersion& version);  // not of keys and values
-// Filters; sorts, unless by VALUE; cuts to the limit, unless sorting by VALUE is still to come. Answers
+// Filters; sorts, unless by VALUE; cuts to the limit, unless sorting by VALUE is still to come. Returns
 // `more`.
 void apply_filters(const RangeQuery& query, std::vector<FoundKey>* found);
 void sort_by_index(const RangeQuery& query, std::vector<FoundKey>* found);

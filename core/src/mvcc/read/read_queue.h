@@ -11,8 +11,8 @@
 
 namespace quorate::mvcc {
 
-// Tells for how long a read hangs. Lanes start their work in order, so the oldest read in flight waits for no
-// other, and the progress of later ones does not hide it.
+// Reports for how long a read hangs. Lanes start their work in order, so the oldest read in flight waits for
+// no other, and the progress of later ones does not hide it.
 class ReadProgress {
  public:
   using Ticket = std::list<bool>::iterator;

@@ -58,7 +58,7 @@ void SortedCursor::make_list() {
 
 // Each list is a pass over all keys. So that they are few, it grows with the store, and may take as much
 // memory as its client has read. By value a pass reads every record: there the rest comes in one, once the
-// client has taken more than a socket holds, or where the answer cannot begin without it.
+// client has taken more than a socket holds, or where the response cannot begin without it.
 size_t SortedCursor::list_capacity() const {
   constexpr uint64_t kForEachKey = 4;                // bytes
   constexpr uint64_t kByNumber = 24, kByValue = 52;  // bytes of an item while it is sorted
@@ -152,7 +152,7 @@ void SortedCursor::sorted() {
   if (is_measured_) return list_.items().empty() ? gathered() : serve();
   totals_.more = query_.limit > 0 && listable_ > query_.limit;
   if (totals_.more && query_.target == SortTarget::kValue && std::ssize(list_.items()) < query_.limit)
-    return make_list();  // now with room for all that it has to measure
+    return make_list();  // now with memory for all that it has to measure
   if (totals_.more || listable_ <= static_cast<int64_t>(kAhead)) return size_list();
   // The size of all does not depend on their order.
   totals_.records = listable_;

@@ -161,7 +161,7 @@ Status OpenRules::on_damaged_state(const Status& why, const wal::Recovered& log)
   return can_replay || has_other_voters(note_from(log)) ? Status() : unrecoverable(why);
 }
 
-// Completes what the log says about this member from the identity file. False: neither identifies it.
+// Completes what the log records about this member from the identity file. False: neither identifies it.
 bool OpenRules::identify(LogNote* note) const {
   const std::string path = directory_.path(kIdentity);
   LogNote kept;

@@ -25,8 +25,9 @@ using server::is_file;
 using server::NewMember;
 using server::parent_of;
 
-// The log position of a restored state, the same on all members. A term above 1 tells a start that the engine
-// must have data. The index lies beyond any founding member's, so one that starts empty gets a snapshot.
+// The log position of a restored state, the same on all members. At a start, a term above 1 means that the
+// engine must have data. The index lies beyond any founding member's, so one that starts empty gets a
+// snapshot.
 constexpr uint64_t kRestoredIndex = 1000, kRestoredTerm = 2;
 constexpr uint64_t kMaxPosition = uint64_t{1} << 62;
 

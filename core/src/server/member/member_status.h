@@ -1,4 +1,4 @@
-// The conditions that decide whether a member serves: where it is in its life, whether its state can be
+// The conditions that decide whether a member serves: where it is in its lifecycle, whether its state can be
 // trusted, and what must happen before clients are admitted.
 //
 // They change only through the named transitions below, and those that have a precondition assert it. A
@@ -24,7 +24,7 @@ enum class StateHealth : uint32_t {
 
 class MemberStatus {
  public:
-  // ---- The member's life. Bootstrap and Server make these transitions.
+  // ---- The member's lifecycle. Bootstrap and Server make these transitions.
   // While it is joining, the member has no replication, and may have no log and no store. It also counts as
   // joining while --force-new-cluster checks that the other members are silent.
   bool is_joining() const { return is_joining_; }

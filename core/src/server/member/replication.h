@@ -20,7 +20,7 @@ struct Replication {
   Late<ReadBarriers> reads;            // makes linearizable reads wait for the commit index
   Late<LogAppender> appender;          // writes entries and votes to the log
   Late<LeaderClient> leader_client;    // calls the leader
-  Late<MemberHealth> member_health;    // says whether this member is fit to serve and to lead
+  Late<MemberHealth> member_health;    // decides whether this member is fit to serve and to lead
   Late<Proposals> proposals;           // queues this member's writes, and waits for their outcomes
   Late<ForwardedProposals> forwarded;  // takes other members' writes, on the leader
   Late<ApplyQueue> apply_queue;        // applies committed entries

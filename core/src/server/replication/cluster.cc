@@ -225,7 +225,7 @@ void Cluster::watch_priorities() {
   preference.set_busy(leader->pending_change > parts_.apply_queue.applied() || hooks_.is_busy());
   const MemberId target = preference.target(now_ns());
   if (!target || !transfer(target, now_ns(), [](bool) {})) return;
-  preference.on_hand_over(target);
+  preference.on_transfer(target);
   log_info(parts_.runtime.log, "a member with a higher priority is healthy; transferring leadership",
            {{"transferee-member-id", target}});
 }

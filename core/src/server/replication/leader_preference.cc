@@ -33,7 +33,7 @@ void LeaderPreference::observe(MemberId id, Obstacle obstacle, uint64_t now_ns) 
     member.fit_since_ns = now_ns;
 }
 
-void LeaderPreference::on_hand_over(MemberId target) {
+void LeaderPreference::on_transfer(MemberId target) {
   handed_to_ = target;
   members_[target].hand_overs.add();
   members_[target].fit_since_ns.reset();

@@ -1,5 +1,5 @@
-// When a leader hands over to a voter of higher priority (docs/adr/0032-leader-priority.md). It takes no
-// action itself, and is given the time. Every member has one, because any may lead next. [loop]
+// When a leader transfers leadership to a voter of higher priority (docs/adr/0032-leader-priority.md). It
+// takes no action itself, and is given the time. Every member has one, because any may lead next. [loop]
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ class LeaderPreference {
   void set_busy(bool is_busy) { is_busy_ = is_busy; }
   // An operator has chosen this member.
   void suspend(uint64_t now_ns) { suspended_until_ns_ = now_ns + kSuspensionNs; }
-  void on_hand_over(MemberId target);
+  void on_transfer(MemberId target);
   void forget(MemberId member) { members_.erase(member); }
 
   // ---- At the leader

@@ -35,7 +35,7 @@ class LogRetention {
   // `member` needs a snapshot. Returns the lowest index that the snapshot may have: the log behind it is
   // kept.
   Index begin(MemberId member);
-  // Answers with RaftCore::on_entries_read, later.
+  // Responds with RaftCore::on_entries_read, later.
   void read(const raft::EntriesWanted& wanted);
   // Follows the members' progress, and frees what none of them needs. Also runs by a timer.
   void update();

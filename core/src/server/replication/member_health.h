@@ -45,7 +45,7 @@ class MemberHealth {
   void sample_members();
   // Returns true when is_leaderless() becomes true.
   bool sample_leader();
-  // Read and write what Raft's messages say about health.
+  // Read and write what Raft's messages report about health.
   void on_received(MemberId from, const raft::Message& message);
   void annotate(raft::Envelope& envelope);
   void on_leader(MemberId leader);
@@ -114,7 +114,7 @@ class MemberHealth {
   uint64_t last_transfer_ns_ = 0, resigned_ns_ = 0;  // 0: never
   MemberId leader_;                                  // the last one known
   std::vector<MemberId> needed_;                     // the cluster could not serve without one of these
-  bool is_needed_ = false;                           // as the leader has said
+  bool is_needed_ = false;                           // as the leader has reported
   bool others_can_serve_ = false;
   uint64_t probed_ns_ = 0, syncs_at_probe_ = 0;
   TransferBackoff slow_transfers_;

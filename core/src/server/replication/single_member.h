@@ -1,4 +1,4 @@
-// Questions about a Raft configuration with one voter.
+// Predicates on a Raft configuration with one voter.
 #pragma once
 
 #include "raft/raft.h"

@@ -123,7 +123,7 @@ void describe(const api::ResignRequest& r, Record* out) {
 
 template <typename Request>
 void as(std::string_view bytes, Record* out) {
-  wire::Arena arena(kMostDecoded);
+  wire::Arena arena(kMaxDecoded);
   Request request;
   if (wire::decode(&request, bytes, arena) == wire::DecodeError::kNone) describe(request, out);
 }

@@ -75,7 +75,7 @@ struct Authorizer::Pending {
   bool may_wait = true;
   bool audits_allowed = true;
   bool asked_leader = false;
-  // What the plugins said about the token. Neither: they have not been asked.
+  // What the plugins reported about the token. Neither: they have not been asked.
   std::optional<Principal> token_principal;
   Denial token_denial;
 };

@@ -32,7 +32,7 @@ class Upstream {
   // Neither an error nor a TTL: the cluster has been promoted, and renews the lease itself.
   using Renewed = UniqueFunction<void(const api::RpcError&, std::optional<int64_t> ttl_seconds)>;
 
-  // Has the source answer the call. If the cluster is promoted first, `run_locally` runs instead.
+  // Has the source serve the call. If the cluster is promoted first, `run_locally` runs instead.
   virtual void forward(plugin::Ref<UnaryCall> call, Task run_locally) = 0;
   // Waits until this member has applied every write that either cluster has acknowledged.
   virtual void read_barrier(ReadWaiter done) = 0;

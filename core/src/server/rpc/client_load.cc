@@ -46,7 +46,7 @@ ClientLoad::ClientLoad(const MemberEnv& env, const ReplicatedState& state, Late<
       hub_(hub),
       waiting_memory_(plugin::make<flow::Budget>(*env.runtime.executor, kMaxWaitingBytes)) {}
 
-// The code is that of etcd's table of errors, for which its gateway answers 429.
+// The code is that of etcd's table of errors, for which its gateway returns 429.
 api::RpcError over_limit() {
   const api::ErrorInfo& error = api::info(api::Error::kRequestTooManyRequests);
   return {error.code, std::string(error.text)};
@@ -227,14 +227,14 @@ void ClientLoad::on_request_end(const Call& call, const CallUsage& usage, uint64
   using Kind = CallUsage::Kind;
   if (!is_own_client(call)) return;
   const uint64_t now = env_.now_ns();
-  const bool is_answered = usage.response_bytes != 0;
+  const bool has_response = usage.response_bytes != 0;
   meter_.add(now, caller_name(call), usage.key,
              {.calls = 1,
               .reads = usage.kind == Kind::kRead || usage.kind == Kind::kList ? 1u : 0u,
               .writes = usage.kind == Kind::kWrite ? 1u : 0u,
               .bytes = usage.request_bytes + usage.response_bytes,
               .scanned_keys = usage.scanned_keys,
-              .lease_grants = is_answered && call.method_id() == api::MethodId::kLeaseGrant ? 1u : 0u,
+              .lease_grants = has_response && call.method_id() == api::MethodId::kLeaseGrant ? 1u : 0u,
               .time_ns = took_ns + usage.delayed_ns,
               .limited = usage.is_limited ? 1u : 0u});
   if (has_limits() && usage.kind != Kind::kUnlimited)

@@ -75,7 +75,7 @@ class ClientLoad {
   bool may_watch(const Call& call, std::string_view key);
 
   // ---- Counting
-  // A request has been answered, or has failed. `took_ns`: without a limit's delay; 0 for a stream.
+  // A request has got its response, or has failed. `took_ns`: without a limit's delay; 0 for a stream.
   void on_request_end(const Call& call, const CallUsage& usage, uint64_t took_ns);
   // Of an open stream.
   void add(const Call& call, std::string_view key, const load::Counts& counts);

@@ -19,7 +19,7 @@ namespace quorate::server {
 
 using Handler = void (*)(ServiceContext&, plugin::Ref<UnaryCall>);
 
-// Each returns null for a method that it does not serve, which is answered with Unimplemented.
+// Each returns null for a method that it does not serve, which fails with Unimplemented.
 struct HandlerTable {
   Handler (*unary)(api::MethodId);
   plugin::StreamReader* (*stream)(const NewCall&);

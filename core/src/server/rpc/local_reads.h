@@ -1,5 +1,6 @@
-// Says whether this member's own state may be served without a read barrier. It may be stale, but never older
-// than what the member has served before, also on the leader's behalf (docs/adr/0040-monotonic-reads.md).
+// Decides whether this member's own state may be served without a read barrier. It may be stale, but never
+// older than what the member has served before, also on the leader's behalf
+// (docs/adr/0040-monotonic-reads.md).
 //
 // [loop] Borrows its parts.
 #pragma once

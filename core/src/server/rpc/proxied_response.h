@@ -39,7 +39,7 @@ class ProxiedResponses {
   std::map<uint64_t, plugin::Ref<Response>> open_;
 };
 
-// The receiver's side: answers `call` with `message`, or with the parts that it is the handle of.
+// The receiver's side: responds to `call` with `message`, or with the parts that it is the handle of.
 void receive_response(const plugin::Ref<UnaryCall>& call, MemberId sender, const plugin::Buffer& message);
 
 }  // namespace quorate::server

@@ -25,7 +25,7 @@ inline uint32_t max_txn_ops(const NodeOptions& options, const Caller& caller) {
 inline size_t max_decoded_bytes(const NodeOptions& options, const Caller& caller) {
   constexpr size_t kOpBytes = 1024;  // at most, without what is nested
   if (caller.is_forwarded()) return wire::Arena::kDefaultLimit;
-  return kMostDecoded + kOpBytes * options.max_txn_ops;
+  return kMaxDecoded + kOpBytes * options.max_txn_ops;
 }
 
 }  // namespace quorate::server

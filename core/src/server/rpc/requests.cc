@@ -27,24 +27,24 @@ Waiter outcome_waiter(const plugin::Ref<UnaryCall>& call, OnApplied applied) {
 
 }  // namespace
 
-void Requests::propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome answer) {
+void Requests::propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome respond) {
   plugin::Buffer request = call->message();
-  propose(kind, std::move(request), std::move(call), std::move(answer));
+  propose(kind, std::move(request), std::move(call), std::move(respond));
 }
 
 void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call,
-                       OnOutcome answer) {
+                       OnOutcome respond) {
   if (proposed_size(request.size(), membership_.self) > max_request_bytes(env_.options, call->caller()))
     return call->finish(api::rpc_error(api::Error::kRequestTooLarge));
-  router_.serve(std::move(call), kind <= EntryKind::kLeaseRevoke ? Need::kKeyWrite : Need::kOtherWrite,
-                [this, kind, request = std::move(request), answer = std::move(answer)](UnaryCall& c) mutable {
-                  propose_here(kind, std::move(request), plugin::Ref<UnaryCall>::share(&c),
-                               std::move(answer));
-                });
+  router_.serve(
+      std::move(call), kind <= EntryKind::kLeaseRevoke ? Need::kKeyWrite : Need::kOtherWrite,
+      [this, kind, request = std::move(request), respond = std::move(respond)](UnaryCall& c) mutable {
+        propose_here(kind, std::move(request), plugin::Ref<UnaryCall>::share(&c), std::move(respond));
+      });
 }
 
 void Requests::propose_here(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call,
-                            OnOutcome answer) {
+                            OnOutcome respond) {
   Proposals& proposals = *replication_.proposals;
   const MaybeError refusal = proposals.refusal();
   if (refusal ? *refusal == api::rpc_error(api::Error::kRequestTooManyRequests)
@@ -52,11 +52,11 @@ void Requests::propose_here(EntryKind kind, plugin::Buffer request, plugin::Ref<
     // The engine is behind, and usually catches up soon.
     return call->flow().retry(
         proposals.postponed(), flow::WaitReason::kEngine, api::rpc_error(api::Error::kRequestTooManyRequests),
-        [this, kind, request = std::move(request), call, answer = std::move(answer)]() mutable {
-          propose(kind, std::move(request), std::move(call), std::move(answer));
+        [this, kind, request = std::move(request), call, respond = std::move(respond)]() mutable {
+          propose(kind, std::move(request), std::move(call), std::move(respond));
         });
   }
-  call->await_outcome(std::move(answer));
+  call->await_outcome(std::move(respond));
   const auto& identity = call->caller().identity;
   OnApplied applied;
   if (call->caller().origin == Caller::Origin::kInternal) applied = OwnCall::take_on_applied(call->writer());

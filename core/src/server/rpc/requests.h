@@ -1,6 +1,6 @@
 // What a handler asks of the cluster: proposals, read barriers and requests to the leader.
 //
-// [loop] Methods that take a call answer its errors themselves, and run their callback only on success.
+// [loop] Methods that take a call send its errors themselves, and run their callback only on success.
 #pragma once
 
 #include <optional>
@@ -24,8 +24,8 @@ class Requests {
       : env_(env), membership_(membership), replication_(replication), router_(router) {}
 
   // Proposes the call's request, or `request` in its place, unless the router sends the call elsewhere.
-  void propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome answer);
-  void propose(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call, OnOutcome answer);
+  void propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome respond);
+  void propose(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call, OnOutcome respond);
 
   // Runs `waiter` once everything that was committed before now is applied here.
   void read_index(ReadWaiter waiter);
@@ -48,7 +48,7 @@ class Requests {
   api::RpcError timeout_error(uint64_t since_ns) const;
 
  private:
-  void propose_here(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call, OnOutcome answer);
+  void propose_here(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call, OnOutcome respond);
 
   const MemberEnv& env_;
   const Membership& membership_;

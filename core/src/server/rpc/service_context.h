@@ -121,7 +121,7 @@ class ServiceContext {
   const HeaderWriter& header() const { return rpc_.header; }
   api::ResponseHeader make_header(int64_t revision) const { return rpc_.header.make(revision, term()); }
 
-  // What a client is told about a failed read of the store.
+  // The error that a client gets for a failed read of the store.
   api::RpcError to_error(mvcc::ReadError error, const std::string& text) const;
 
  private:
@@ -131,11 +131,11 @@ class ServiceContext {
 
 // The most memory that a decoded request may take beside its bytes: an empty element of two bytes decodes to
 // up to a hundred times that.
-inline constexpr size_t kMostDecoded = size_t{8} << 20;
+inline constexpr size_t kMaxDecoded = size_t{8} << 20;
 
 // Decodes a call's request. On an error it ends the call and returns false.
 template <typename Request>
-bool decode_call(UnaryCall& call, wire::Arena& arena, Request* request, size_t max_bytes = kMostDecoded) {
+bool decode_call(UnaryCall& call, wire::Arena& arena, Request* request, size_t max_bytes = kMaxDecoded) {
   arena.limit_to(max_bytes);
   const wire::DecodeError error =
       wire::decode(request, {call.message().chars(), call.message().size()}, arena);

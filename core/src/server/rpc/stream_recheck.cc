@@ -12,7 +12,7 @@ namespace {
 
 // New requests wait for a verifier's threads behind at most this many.
 constexpr size_t kMaxRechecks = 8;
-constexpr size_t kVisitsPerTurn = 16;
+constexpr size_t kVisitsPerIteration = 16;
 
 bool waits_for_lock(api::MethodId id) {
   return id == api::MethodId::kLock || id == api::MethodId::kElectionCampaign;
@@ -148,7 +148,7 @@ void StreamRecheck::schedule_visits() {
 
 void StreamRecheck::make_visits() {
   is_scheduled_ = false;
-  for (size_t i = 0; i < kVisitsPerTurn && !visits_.empty(); ++i) {
+  for (size_t i = 0; i < kVisitsPerIteration && !visits_.empty(); ++i) {
     Visit visit = std::move(visits_.front());
     visits_.pop_front();
     Call& call = *visit.call;

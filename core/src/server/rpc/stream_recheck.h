@@ -1,7 +1,7 @@
 // Ends the open streams that a plugin no longer allows (docs/adr/0045-revoking-streams.md). It verifies each
 // token again when its verdict expires, and authorizes the streams again when a policy has changed.
 //
-// [loop] The work is spread over turns of the loop.
+// [loop] The work is spread over iterations of the loop.
 #pragma once
 
 #include <deque>

@@ -206,7 +206,7 @@ void downgrade(ServiceContext& context, plugin::Ref<UnaryCall> call) {
                                            : api::Error::kWrongDowngradeVersionFormat));
   }
   if (request.action != Action::kCancel) return call->finish(api::untranslated("etcdserver: unknown method"));
-  // etcd answers success when there is nothing to cancel.
+  // etcd returns success when there is nothing to cancel.
   const std::string_view version = kEtcdMinorVersion;
   const api::ResponseHeader header = context.make_header(context.store().revision());
   call->reply(wire::encode_to_buffer(

@@ -180,7 +180,7 @@ class KeepAliveCall final : public StreamCall {
 
   void on_request(plugin::Buffer message) override {
     if (ended()) return;
-    wire::Arena arena(kMostDecoded);
+    wire::Arena arena(kMaxDecoded);
     api::LeaseKeepAliveRequest request;
     auto error = wire::decode(&request, {message.chars(), message.size()}, arena);
     if (error != wire::DecodeError::kNone)

@@ -62,7 +62,7 @@ plugin::Buffer encode_report(const load::Report& report, api::LoadResponse respo
 }
 
 std::optional<load::Report> decode_report(const plugin::Buffer& message) {
-  wire::Arena arena(kMostDecoded);
+  wire::Arena arena(kMaxDecoded);
   api::LoadResponse response;
   if (wire::decode(&response, {message.chars(), message.size()}, arena) != wire::DecodeError::kNone)
     return std::nullopt;

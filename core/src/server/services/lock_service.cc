@@ -414,7 +414,7 @@ class ObserveCall final : public ServerStreamCall {
 
  private:
   void begin(const plugin::Buffer& message) override {
-    wire::Arena arena(kMostDecoded);
+    wire::Arena arena(kMaxDecoded);
     api::LeaderRequest request;
     const auto error = wire::decode(&request, {message.chars(), message.size()}, arena);
     if (error != wire::DecodeError::kNone)

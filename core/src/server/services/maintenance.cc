@@ -189,7 +189,7 @@ class WatchCall final : public ServerStreamCall {
 
  private:
   void begin(const plugin::Buffer& message) override {
-    wire::Arena arena(kMostDecoded);
+    wire::Arena arena(kMaxDecoded);
     api::HealthCheckRequest request;
     auto error = wire::decode(&request, {message.chars(), message.size()}, arena);
     if (error != wire::DecodeError::kNone)

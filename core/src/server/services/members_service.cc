@@ -178,7 +178,7 @@ Judged judge_promote(ServiceContext& context, const api::MemberPromoteRequest& r
 template <typename Request, typename Judge>
 std::optional<api::RpcError> decode_and_judge(ServiceContext& context, std::string_view bytes, Judge judge,
                                               Change* out) {
-  wire::Arena arena(kMostDecoded);
+  wire::Arena arena(kMaxDecoded);
   Request request;
   if (auto error = wire::decode(&request, bytes, arena); error != wire::DecodeError::kNone)
     return api::undecodable_request(wire::text_of(error));

@@ -41,7 +41,7 @@ class RangeStreamCall final : public ServerStreamCall {
   }
 
   void begin(const plugin::Buffer& message) override {
-    wire::Arena arena(kMostDecoded);
+    wire::Arena arena(kMaxDecoded);
     api::RangeRequest request;
     auto error = wire::decode(&request, {message.chars(), message.size()}, arena);
     if (error != wire::DecodeError::kNone)

@@ -11,7 +11,7 @@ using plugin::Ref;
 // A promotion reads all of the data on both clusters.
 constexpr uint64_t kProxyTimeoutNs = uint64_t{3600} * 1'000'000'000;
 
-void answer(ServiceContext& context, UnaryCall& call, const std::vector<std::string>& blockers) {
+void send_status(ServiceContext& context, UnaryCall& call, const std::vector<std::string>& blockers) {
   wire::Arena arena;
   const api::ResponseHeader header = context.make_header(context.store().revision());
   api::StandbyResponse response{.header = &header};
@@ -20,9 +20,9 @@ void answer(ServiceContext& context, UnaryCall& call, const std::vector<std::str
   call.reply(wire::encode_to_buffer(response));
 }
 
-Standby::Checked answering(ServiceContext& context, Ref<UnaryCall> call) {
+Standby::Checked status_sender(ServiceContext& context, Ref<UnaryCall> call) {
   return [&context, call = std::move(call)](const std::vector<std::string>& blockers) {
-    answer(context, *call, blockers);
+    send_status(context, *call, blockers);
   };
 }
 
@@ -32,10 +32,10 @@ void status(ServiceContext& context, Ref<UnaryCall> call) {
   wire::Arena arena;
   api::StandbyStatusRequest request;
   if (!decode_call(*call, arena, &request)) return;
-  if (!request.check) return answer(context, *call, {});
-  if (!context.admin().leader()) return context.standby().check(answering(context, std::move(call)));
+  if (!request.check) return send_status(context, *call, {});
+  if (!context.admin().leader()) return context.standby().check(status_sender(context, std::move(call)));
   context.router().on_leader(std::move(call), kProxyTimeoutNs, [&context](UnaryCall& c) {
-    context.standby().check(answering(context, Ref<UnaryCall>::share(&c)));
+    context.standby().check(status_sender(context, Ref<UnaryCall>::share(&c)));
   });
 }
 
@@ -54,7 +54,7 @@ void promote(ServiceContext& context, Ref<UnaryCall> call) {
         [&context, shared, request](auto done) {
           standby::ask_consent(context, shared, request, std::move(done));
         },
-        answering(context, shared));
+        status_sender(context, shared));
   });
 }
 

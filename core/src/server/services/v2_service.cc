@@ -221,11 +221,11 @@ void read(ServiceContext& context, Ref<UnaryCall> call) {
   v2::Request request;
   if (!decode(*call, call->message(), &request)) return;
   const Need need = request.quorum ? Need::kOtherRead : Need::kSerializableRead;
-  auto answer = [&context, request = std::move(request)](UnaryCall& c) {
+  auto respond = [&context, request = std::move(request)](UnaryCall& c) {
     if (authorize_directory(c, request))
       c.reply(encode(context, context.v2().get(request, wall_clock_ns(context))));
   };
-  context.router().serve(std::move(call), need, std::move(answer));
+  context.router().serve(std::move(call), need, std::move(respond));
 }
 
 void write(ServiceContext& context, Ref<UnaryCall> call) {

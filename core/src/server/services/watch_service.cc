@@ -20,7 +20,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
       extras_.get_or_create().held_request = std::move(message);  // the only one: no more were asked for
       return;
     }
-    wire::Arena arena(kMostDecoded);
+    wire::Arena arena(kMaxDecoded);
     api::WatchRequest request;
     auto error = wire::decode(&request, {message.chars(), message.size()}, arena);
     if (error != wire::DecodeError::kNone)

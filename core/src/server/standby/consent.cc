@@ -18,7 +18,7 @@ struct Consent {
   size_t missing;  // responses
 
   void take(const api::RpcError& error, const plugin::Buffer& response) {
-    has_client |= error.grpc_code == api::GrpcCode::kUnimplemented;  // release 0.3.0 cannot tell
+    has_client |= error.grpc_code == api::GrpcCode::kUnimplemented;  // release 0.3.0 cannot report it
     for (wire::FieldReader field({response.chars(), response.size()}); field.next() && field.is_varint();) {
       if (field.number() == kHasClient) has_client = true;
       if (field.number() == kHasFence) fence = 0;
@@ -57,7 +57,7 @@ void ask_consent(ServiceContext& context, const plugin::Ref<UnaryCall>& call,
   }
 }
 
-plugin::Buffer answer_consent(ServiceContext& context, const plugin::Buffer& request) {
+plugin::Buffer consent_response(ServiceContext& context, const plugin::Buffer& request) {
   bool has_client = false;
   context.calls().for_each([&](Call& call) {
     const auto* unary =

@@ -14,6 +14,6 @@ void ask_consent(ServiceContext& context, const plugin::Ref<UnaryCall>& call,
                  const api::StandbyPromoteRequest& request, UniqueFunction<void(const std::string&)> done);
 
 // The response to peer::kConsentMethod.
-plugin::Buffer answer_consent(ServiceContext& context, const plugin::Buffer& request);
+plugin::Buffer consent_response(ServiceContext& context, const plugin::Buffer& request);
 
 }  // namespace quorate::server::standby

@@ -1,7 +1,7 @@
 // Brings the source's fence into line with the standby's role, whichever leader has set that role:
 //   fencing             raises it, reads the source's last state, and commits the promotion or its abort
 //   following, broken   lifts the fences of aborted attempts, which are committed as such
-//   primary (forced)    raises it as soon as the source answers again
+//   primary (forced)    raises it as soon as the source responds again
 //
 // [loop] On the leader.
 #pragma once

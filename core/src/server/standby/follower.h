@@ -1,7 +1,7 @@
 // Turns a watch of the source's keys into log entries, one for each revision. Before each watch it proves
 // that the source still has this standby's history: by its revision, its number of keys, and the events of
-// the last revisions that both have. If that fails or a revision is missing, and the next member says so too,
-// the standby is broken.
+// the last revisions that both have. If that fails or a revision is missing, and the next member gives the
+// same result, the standby is broken.
 //
 // [loop] On the leader.
 #pragma once
@@ -58,7 +58,7 @@ class Follower {
   uint64_t watch_number_ = 0;
   uint64_t proposed_bytes_ = 0, proposed_entries_ = 0;  // without an outcome
   uint64_t held_bytes_ = 0;                             // that wait for the TTLs of their leases
-  std::deque<backup::ChangeBatch> ready_;               // entries that wait for room in the log
+  std::deque<backup::ChangeBatch> ready_;               // entries that wait for space in the log
   uint64_t fragment_bytes_ = 0;
   // Fragments cost etcd time that is quadratic in the number of events, so they are only the way past a
   // response that was too large to receive.

@@ -150,7 +150,7 @@ void Forwarder::ask_revision() {
   view_.read(*source_,
              [this, applied = parts_.state.store().revision()](const api::RpcError& error, int64_t revision) {
                read_error_ = error.ok() && revision < applied ? source_is_behind() : error;
-               // A fenced source still answers, but the standby that fenced it may have later writes.
+               // A fenced source still responds, but the standby that fenced it may have later writes.
                const auto fence = view_.foreign_fence();
                if (fence) read_error_ = superseded(*fence);
                if (!read_error_.ok()) {
@@ -187,7 +187,7 @@ void Forwarder::forward(Ref<UnaryCall> call, Task run_locally) {
   const auto then_send = [this, forward](const Failure& failure) {
     failure ? forward->call->finish(*failure) : send(forward);
   };
-  // A fenced source still answers these, so the member must learn first whether it has been promoted.
+  // A fenced source still serves these, so the member must learn first whether it has been promoted.
   if (is_lease_query(*call)) return parts_.reads->wait(scope_.guard(then_send));
   if (!parts_.state.auth.enabled() || !involves_leases(*call)) return send(forward);
   // The permission for a lease depends on its keys, and the source will not check this caller.
@@ -237,7 +237,7 @@ void Forwarder::on_refused(const Shared& forward) {
 void Forwarder::on_response(const Shared& forward, const plugin::Buffer& response) {
   const int64_t revision = revision_of(response);
   if (revision <= 0) return forward->call->finish(api::untranslated("the source's response is malformed"));
-  // A lease query is answered by one member, which may lag.
+  // A lease query is served by one member, which may lag.
   if (revision < forward->revision && !is_lease_query(*forward->call))
     return forward->call->finish(source_is_behind());
   revisions_.wait(revision, forward->deadline_ns,
@@ -316,7 +316,7 @@ void Forwarder::renew(int64_t lease, Renewed done) {
   parts_.reads->wait(scope_.guard(at_source));
 }
 
-// Each has a stream of its own, because a fenced etcd never answers for a lease that has expired.
+// Each has a stream of its own, because a fenced etcd never responds for a lease that has expired.
 void Forwarder::renew(int64_t lease, uint64_t deadline, Renewed done) {
   if (!state().is_standby()) return done({}, std::nullopt);
   if (const Failure error = context_.admin().standby_error()) return done(*error, std::nullopt);

@@ -1,5 +1,5 @@
 // How each member of a standby serves its clients: it forwards writes and lease calls to the source, and
-// answers a linearizable read once it has applied the source's revision. The Authorizer has admitted every
+// serves a linearizable read once it has applied the source's revision. The Authorizer has admitted every
 // call; the source sees only the standby's own login.
 //
 // [loop]

@@ -9,7 +9,7 @@ namespace {
 
 using Kind = StandbyCommand::Kind;
 
-// For a forced promotion, a source that has not answered within this time is lost.
+// For a forced promotion, a source that has not responded within this time is lost.
 constexpr uint64_t kLostAfterNs = 5 * kSecond;
 
 }  // namespace
@@ -120,7 +120,7 @@ void Leader::check_alarms(const Shared& request) {
               }));
 }
 
-// Only Quorate answers this.
+// Only Quorate serves this.
 void Leader::check_source(const Shared& request) {
   session_.source.call<api::StandbyResponse>(
       api::MethodId::kStandbyStatus, api::StandbyStatusRequest(),

@@ -179,7 +179,7 @@ void Poller::copy_auth() {
   auth_copy_ = std::make_unique<AuthCopy>(
       session_, [this, on_copied](const api::RpcError& error, const backup::StateRecords& records) {
         if (!error.ok()) return on_copied(error);
-        // The member that sent it has answered the poll, so it is no older than what the standby has.
+        // The member that sent it has responded to the poll, so it is no older than what the standby has.
         if (auth_copy_watch_ != follower_.watch_number()) return fail_auth_copy(follower_.failure());
         session_.propose(backup::ChangeBatch{.end = {session_.revision()}, .auth = records},
                          scope_.guard(on_copied));

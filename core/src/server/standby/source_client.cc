@@ -37,8 +37,8 @@ bool is_supported(const std::string& version) {
 
 }  // namespace
 
-SourceCall::SourceCall(SourceClient* client, std::weak_ptr<bool> client_lives, Options options)
-    : client_(client), client_lives_(std::move(client_lives)), options_(std::move(options)) {}
+SourceCall::SourceCall(SourceClient* client, std::weak_ptr<bool> client_alive, Options options)
+    : client_(client), client_alive_(std::move(client_alive)), options_(std::move(options)) {}
 
 void SourceCall::request_next() {
   if (writer_ && !is_over()) writer_->request(1);
@@ -47,7 +47,7 @@ void SourceCall::request_next() {
 // The callbacks stay, because one of them may be the caller.
 void SourceCall::cancel() {
   is_over_ = true;
-  if (!client_lives_.expired()) client_->executor_->cancel(std::exchange(timer_, 0));
+  if (!client_alive_.expired()) client_->executor_->cancel(std::exchange(timer_, 0));
   if (const Ref<plugin::ClientWriter> writer = std::move(writer_)) writer->cancel();
 }
 
@@ -69,7 +69,7 @@ void SourceCall::on_end(const plugin::End& end) noexcept {
   if (!is_over()) client_->on_ended(*this, end);
 }
 
-// Lives until the dialer has let go of it.
+// Lives until the dialer has released it.
 class SourceClient::Connection final : public plugin::DialEvents {
  public:
   explicit Connection(SourceClient* client) : client_(client) {}
@@ -339,10 +339,10 @@ void SourceClient::on_expired(SourceCall& call) {
 }
 
 void SourceClient::on_ended(SourceCall& call, const plugin::End& end) {
-  const bool is_answer = end.cause == plugin::EndCause::kFinished;
+  const bool is_response = end.cause == plugin::EndCause::kFinished;
   const auto code = static_cast<api::GrpcCode>(end.code);
   api::RpcError error{code, std::string(end.text.chars(), end.text.size)};
-  if ((!is_answer && code != api::GrpcCode::kResourceExhausted) || code > api::GrpcCode::kUnauthenticated)
+  if ((!is_response && code != api::GrpcCode::kResourceExhausted) || code > api::GrpcCode::kUnauthenticated)
     error = {api::GrpcCode::kUnavailable,
              "etcdserver: the call to the standby's source failed: " + error.text};
   if (error.ok() && now_ns() - call.sent_ns_ < kTimeoutNs / 2) timeouts_.erase(call.options_.method);

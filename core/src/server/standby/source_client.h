@@ -38,7 +38,7 @@ class SourceCall final : public plugin::Counted<plugin::StreamReader> {
     UniqueFunction<void(const api::RpcError&, bool was_sent)> on_end{};
   };
 
-  SourceCall(SourceClient* client, std::weak_ptr<bool> client_lives, Options options);
+  SourceCall(SourceClient* client, std::weak_ptr<bool> client_alive, Options options);
   void request_next();
   // No callback follows.
   void cancel();
@@ -51,11 +51,11 @@ class SourceCall final : public plugin::Counted<plugin::StreamReader> {
 
  private:
   friend class SourceClient;
-  bool is_over() const { return is_over_ || client_lives_.expired(); }
+  bool is_over() const { return is_over_ || client_alive_.expired(); }
   void finish(const api::RpcError& error, bool was_sent);
 
   SourceClient* const client_;
-  const std::weak_ptr<bool> client_lives_;
+  const std::weak_ptr<bool> client_alive_;
   Options options_;
   plugin::Ref<plugin::ClientWriter> writer_;  // set once it is sent
   uint64_t connection_ = 0, sent_ns_ = 0;

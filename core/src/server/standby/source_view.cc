@@ -26,7 +26,7 @@ SourceView::SourceView(const MemberEnv& env, const ReplicatedState& state)
 void SourceView::read(SourceClient& source, SourceClient::Done<int64_t> done) {
   read_state(source, [this, before = state(), applied = state_.store().revision(), done = std::move(done)](
                          const api::RpcError& error, const SourceState& found) mutable {
-    answers_ = error.ok();
+    is_reachable_ = error.ok();
     has_later_writes_ = before.role == StandbyRole::kPrimary && !before.forced && error.ok() &&
                         found.revision > before.promoted_revision;
     // A source that was wiped says nothing about the fence that it had.
@@ -119,11 +119,11 @@ std::vector<std::string> SourceView::problems() const {
   // A primary that was fenced in its turn is no second one.
   if (state().role != StandbyRole::kPrimary || !state_.alarms.get(api::AlarmType::kCorrupt).empty())
     return all;
-  if (!answers_ && source_ && !source_->foreign_urls().empty() &&
+  if (!is_reachable_ && source_ && !source_->foreign_urls().empty() &&
       env_.now_ns() < source_->refused_ns() + 10 * kSecond)
     all.push_back("another cluster serves at the old source's URL " + source_->foreign_urls().begin()->first +
                   ", and is not fenced. Stop it, or if that is intended, remove the --standby-* flags");
-  if (!answers_) return all;
+  if (!is_reachable_) return all;
   // On etcd 3.5, a later NOSPACE alarm lets deletes through the fence.
   if (has_later_writes_ && !was_unfenced_)
     all.emplace_back(

@@ -53,7 +53,7 @@ class SourceView {
   std::vector<Alarms::Alarm> no_space_;
   uint64_t lifted_attempts_ = 0;  // none of them had a fence
   uint64_t seen_unix_s_ = 0, next_read_ns_ = 0;
-  bool answers_ = false, has_later_writes_ = false, is_saving_ = false;
+  bool is_reachable_ = false, has_later_writes_ = false, is_saving_ = false;
   std::unique_ptr<SourceClient> source_;
 };
 

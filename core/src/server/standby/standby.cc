@@ -13,7 +13,7 @@ struct Standby::Running {
         view(parts.env, parts.state),
         forwarder({parts.env, parts.state, parts.reads, parts.proposals}, context, revisions, view) {}
 
-  StandbyState seen;  // when the parts were last told
+  StandbyState seen;  // when the parts were last notified
   standby::RevisionWaiters revisions;
   standby::SourceView view;
   standby::Forwarder forwarder;
@@ -74,8 +74,8 @@ void Standby::announce(const StandbyState& before) {
   }
   if (state.role != StandbyRole::kPrimary || !before.follows()) return;
   if (state.forced && parts_.state.store().compacted() > state.promoted_revision) {
-    // A watch may be waiting for a revision that only the source had. When it resumes, it is told that this
-    // is compacted.
+    // A watch may be waiting for a revision that only the source had. When it resumes, it is notified that
+    // this is compacted.
     context_.calls().finish_if(
         [](const Call& call) { return api::is_watch(call.method().id); },
         {api::GrpcCode::kUnavailable, "etcdserver: the revision was bumped; watch again"});

@@ -95,7 +95,7 @@ void copy_meta_records(const mvcc::State& state, const std::set<int64_t>& leases
   loss->is_meta_in_doubt =
       state.contents ? !reduce_to(state.contents->meta, &records) : loss->is_end_unknown || !gaps.empty();
   if (loss->is_meta_in_doubt) {
-    // Without a gap, nothing says which records differ.
+    // Without a gap, nothing shows which records differ.
     loss->is_auth_in_doubt = gaps.empty() ||
                              (may_have_auth && std::ranges::any_of(gaps, may_hide_auth_records)) ||
                              (records.contains(std::string(auth::kEnabledRecord)) &&

@@ -7,7 +7,7 @@
 //   1. ResponseCursors measures each range, and lay_out() makes the layout.
 //   2. The response waits until the caller's limits allow its size.
 //   3. For each section that the LayoutWalker comes to, it waits for memory and then for a permit, and reads
-//      a part. The ResponseSender passes that on, and says whether to wait for the client or for memory.
+//      a part. The ResponseSender passes that on, and reports whether to wait for the client or for memory.
 //
 // No permit and no grant is held while it waits for the client or for memory. Only the client's deadline
 // limits those waits, except that one for the memory of a whole response, as for JSON, or of a large request

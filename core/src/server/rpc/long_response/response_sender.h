@@ -6,7 +6,7 @@
 //
 // A response is assembled whole instead if it is small after all, or if the transport cannot take pieces.
 //
-// [loop] It never waits: it tells its owner what to wait for. It borrows the call.
+// [loop] It never waits: it reports to its owner what to wait for. It borrows the call.
 #pragma once
 
 #include <optional>
