@@ -14,7 +14,7 @@
 #include <thread>
 
 #include "host/address/address.h"
-#include "host/address/slow_answers.h"
+#include "host/address/slow_results.h"
 #include "host/loop/lanes.h"
 
 namespace quorate::host {
@@ -122,36 +122,36 @@ LookupResult lookup_name_or_address(const std::string& text, bool reverse) {
 }
 
 struct SystemHostNames::Shared : std::enable_shared_from_this<Shared> {
-  using Question = std::pair<std::string, bool>;  // the arguments of `lookup`
-  struct Answer {
+  using Query = std::pair<std::string, bool>;  // the arguments of `lookup`
+  struct Result {
     bool is_done = false;
     LookupResult found;
   };
 
   // Joins the same look-up if it is running. Null: too many are. REQUIRES: `mutex` is held.
-  std::shared_ptr<Answer> start(const Question& question) {
-    if (const auto at = running.find(question); at != running.end()) return at->second;
+  std::shared_ptr<Result> start(const Query& query) {
+    if (const auto at = running.find(query); at != running.end()) return at->second;
     if (running.size() >= kMaxLookups) return nullptr;
-    auto answer = std::make_shared<Answer>();
-    std::thread([self = shared_from_this(), question, answer] {
+    auto result = std::make_shared<Result>();
+    std::thread([self = shared_from_this(), query, result] {
       become_helper_thread("names");
       const auto began = std::chrono::steady_clock::now();
-      LookupResult found = self->lookup(question.first, question.second);
+      LookupResult found = self->lookup(query.first, query.second);
       const std::lock_guard lock(self->mutex);
-      if (found) self->slow.record(question, *found, began);
-      *answer = {true, std::move(found)};
-      self->running.erase(question);
-      self->answered.notify_all();
+      if (found) self->slow.record(query, *found, began);
+      *result = {true, std::move(found)};
+      self->running.erase(query);
+      self->finished.notify_all();
     }).detach();
-    running.emplace(question, answer);
-    return answer;
+    running.emplace(query, result);
+    return result;
   }
 
   Lookup lookup = nullptr;
   std::mutex mutex;
-  std::condition_variable answered;
-  std::map<Question, std::shared_ptr<Answer>> running;
-  SlowAnswers<Question, std::vector<std::string>> slow;
+  std::condition_variable finished;
+  std::map<Query, std::shared_ptr<Result>> running;
+  SlowResults<Query, std::vector<std::string>> slow;
 };
 
 SystemHostNames::SystemHostNames(Lookup lookup) : shared_(std::make_shared<Shared>()) {
@@ -163,12 +163,12 @@ plugin::Status SystemHostNames::check_address(plugin::ByteView ip_bytes,
   try {
     const std::string ip(ip_bytes.chars(), ip_bytes.size);
     std::vector<std::string> patterns;
-    std::vector<std::pair<Shared::Question, std::shared_ptr<Shared::Answer>>> asked = {{{ip, true}, nullptr}};
+    std::vector<std::pair<Shared::Query, std::shared_ptr<Shared::Result>>> asked = {{{ip, true}, nullptr}};
     for (const plugin::ByteView name : names) {
       const std::string text(name.chars(), name.size);
       if (text.empty() || text.find('\0') != std::string::npos) continue;
       patterns.push_back(canonical(text));
-      if (!text.starts_with("*.")) asked.emplace_back(Shared::Question(text, false), nullptr);
+      if (!text.starts_with("*.")) asked.emplace_back(Shared::Query(text, false), nullptr);
     }
     const auto is_listed = [&](const std::string& name) {
       return std::any_of(patterns.begin(), patterns.end(),
@@ -180,20 +180,20 @@ plugin::Status SystemHostNames::check_address(plugin::ByteView ip_bytes,
     do {
       bool is_complete = true;
       problem.clear();
-      for (auto& [question, answer] : asked) {
-        if (!answer) answer = shared_->start(question);
-        const auto* known = answer && answer->found ? &*answer->found : shared_->slow.find(question);
+      for (auto& [query, result] : asked) {
+        if (!result) result = shared_->start(query);
+        const auto* known = result && result->found ? &*result->found : shared_->slow.find(query);
         if (known == nullptr) {
-          const bool has_failed = answer && answer->is_done;
+          const bool has_failed = result && result->is_done;
           is_complete = is_complete && has_failed;
-          problem = "the look-up of " + question.first + (has_failed ? " timed out or failed" : " timed out");
+          problem = "the look-up of " + query.first + (has_failed ? " timed out or failed" : " timed out");
           continue;
         }
         for (const std::string& found : *known)
-          if (question.second ? is_listed(found) : found == ip) return {};
+          if (query.second ? is_listed(found) : found == ip) return {};
       }
       if (is_complete) break;
-    } while (shared_->answered.wait_until(lock, deadline) == std::cv_status::no_timeout);
+    } while (shared_->finished.wait_until(lock, deadline) == std::cv_status::no_timeout);
     return {problem.empty() ? plugin::Code::kNotFound : plugin::Code::kRetryable, problem};
   } catch (const std::exception& error) {
     return {plugin::Code::kRetryable, error.what()};  // no thread or memory

@@ -6,7 +6,6 @@
 #include <functional>
 #include <optional>
 
-#include "host/auth/answer.h"
 #include "host/auth/bcrypt.h"
 #include "host/auth/completions.h"
 #include "host/auth/detached_pool.h"
@@ -14,6 +13,7 @@
 #include "host/auth/lifecycle.h"
 #include "host/auth/loop_watchdog.h"
 #include "host/auth/refusal_cache.h"
+#include "host/auth/result.h"
 #include "host/auth/token_cache.h"
 #include "host/base/sha256.h"
 #include "quorate/plugin/auth_certificate.h"
@@ -119,7 +119,7 @@ struct Reply {
     completion->reject(escaped);
   }
 
-  PendingAnswers::Sender sender;
+  PendingResults::Sender sender;
   State state;
   OpenCalls::Token open_call;
 };
@@ -127,8 +127,8 @@ struct Reply {
 // A request on its way through a Chain.
 struct ChainRequest {
   std::function<void(const AuthPlugin&, const Reply&)> call;  // on a worker thread
-  std::function<Status(const AuthAnswer&)> check;             // of an answer that is ok; may be empty
-  PendingAnswers::Done done;
+  std::function<Status(const AuthResult&)> check;             // of a result that is ok; may be empty
+  PendingResults::Done done;
   std::string token_digest;  // empty: it verifies no token
 };
 
@@ -225,18 +225,18 @@ class Backend final : public HostAuthBackend {
   void hash_password(std::string_view password, TextDone done) override {
     run_bcrypt(
         [password = std::string(password), cost = options_.bcrypt_cost] {
-          AuthAnswer answer;
-          answer.status = bcrypt_hash(password, cost, &answer.text);
-          return answer;
+          AuthResult result;
+          result.status = bcrypt_hash(password, cost, &result.text);
+          return result;
         },
-        [done = std::move(done)](AuthAnswer answer) mutable { done(answer.status, std::move(answer.text)); });
+        [done = std::move(done)](AuthResult result) mutable { done(result.status, std::move(result.text)); });
   }
 
   void check_password(std::string_view password, std::string_view hash,
                       UniqueFunction<void(const Status&)> done) override {
     run_bcrypt([password = std::string(password), hash = std::string(hash),
-                cost = options_.bcrypt_cost] { return AuthAnswer::of(bcrypt_check(password, hash, cost)); },
-               [done = std::move(done)](const AuthAnswer& answer) mutable { done(answer.status); });
+                cost = options_.bcrypt_cost] { return AuthResult::of(bcrypt_check(password, hash, cost)); },
+               [done = std::move(done)](const AuthResult& result) mutable { done(result.status); });
   }
 
   Status identify(const plugin::ConnectionInfo& connection, Principal* out) override {
@@ -252,9 +252,9 @@ class Backend final : public HostAuthBackend {
                        Principal* out) {
     struct Sink final : plugin::PrincipalSink {
       void principal(const plugin::PrincipalInfo& info) noexcept override {
-        if (!answer) answer = AuthAnswer::of_principal(info);
+        if (!result) result = AuthResult::of_principal(info);
       }
-      std::optional<AuthAnswer> answer;
+      std::optional<AuthResult> result;
     };
     for (const auto& identity : identities_) {
       Sink sink;
@@ -266,9 +266,9 @@ class Backend final : public HostAuthBackend {
       if (status.code() == Code::kNotFound) continue;
       if (status.ok())
         status =
-            sink.answer ? sink.answer->status : Status(Code::kInternal, "answered ok without a principal");
+            sink.result ? sink.result->status : Status(Code::kInternal, "answered ok without a principal");
       if (!status.ok()) return failure_of(identity.name, *identity.state, status);
-      *out = std::move(sink.answer->principal);
+      *out = std::move(sink.result->principal);
       return {};
     }
     return Status(Code::kNotFound);
@@ -277,7 +277,7 @@ class Backend final : public HostAuthBackend {
   bool verifies_passwords() const override { return !password_verifiers_.empty(); }
 
   void verify_password(std::string_view name, std::string_view password, PrincipalDone done) override {
-    // LDAP takes an empty password for an anonymous login, and answers that it succeeded.
+    // LDAP takes an empty password for an anonymous login, and reports success.
     if (password.empty()) return refuse(Status(Code::kInvalid, "the password is empty"), std::move(done));
     ChainRequest request;
     request.call = [name = std::string(name), password = std::string(password)](const AuthPlugin& entry,
@@ -286,8 +286,8 @@ class Backend final : public HostAuthBackend {
         entry.query<plugin::PasswordVerifier>()->verify_password(view(name), view(password), completion);
       });
     };
-    request.check = [](const AuthAnswer& answer) {
-      return answer.principal.external
+    request.check = [](const AuthResult& result) {
+      return result.principal.external
                  ? Status()
                  : Status(Code::kInternal, "answered a login with a user of the cluster");
     };
@@ -324,11 +324,11 @@ class Backend final : public HostAuthBackend {
         entry.query<plugin::TokenIssuer>()->issue_token(who.info(), completion);
       });
     };
-    request.done = [done = std::move(done)](AuthAnswer answer) mutable {
+    request.done = [done = std::move(done)](AuthResult result) mutable {
       // The login was right, so the error must not say that the credentials are wrong.
-      if (answer.status.code() == Code::kNotFound || answer.status.code() == Code::kInvalid)
-        answer.status = Status(Code::kUnsupported, std::string(answer.status.text()));
-      done(answer.status, std::move(answer.text));
+      if (result.status.code() == Code::kNotFound || result.status.code() == Code::kInvalid)
+        result.status = Status(Code::kUnsupported, std::string(result.status.text()));
+      done(result.status, std::move(result.text));
     };
     ask(&token_issuers_, 0, std::move(request));
   }
@@ -368,24 +368,24 @@ class Backend final : public HostAuthBackend {
  private:
   uint64_t now_unix_s() const { return executor_->clock().unix_ns() / 1'000'000'000; }
 
-  static PendingAnswers::Done with_principal(PrincipalDone done) {
-    return [done = std::move(done)](AuthAnswer answer) mutable {
-      done(answer.status, std::move(answer.principal));
+  static PendingResults::Done with_principal(PrincipalDone done) {
+    return [done = std::move(done)](AuthResult result) mutable {
+      done(result.status, std::move(result.principal));
     };
   }
 
   void refuse(Status status, PrincipalDone done) {
-    pending_.expect(0, with_principal(std::move(done))).send(AuthAnswer::of(std::move(status)));
+    pending_.expect(0, with_principal(std::move(done))).send(AuthResult::of(std::move(status)));
   }
 
-  static void submit(DetachedPool* pool, const PendingAnswers::Sender& sender, Task work) {
+  static void submit(DetachedPool* pool, const PendingResults::Sender& sender, Task work) {
     if (!pool->submit(std::move(work)))
       sender.send(
-          AuthAnswer::of(Status(Code::kRetryable, "too many requests are waiting for a worker thread")));
+          AuthResult::of(Status(Code::kRetryable, "too many requests are waiting for a worker thread")));
   }
 
-  void run_bcrypt(UniqueFunction<AuthAnswer()> work, PendingAnswers::Done done) {
-    const PendingAnswers::Sender sender = pending_.expect(0, std::move(done));
+  void run_bcrypt(UniqueFunction<AuthResult()> work, PendingResults::Done done) {
+    const PendingResults::Sender sender = pending_.expect(0, std::move(done));
     submit(&bcrypt_, sender, [sender, work = std::move(work)]() mutable { sender.send(work()); });
   }
 
@@ -396,15 +396,15 @@ class Backend final : public HostAuthBackend {
         entry.query<plugin::TokenVerifier>()->verify_token(view(token), completion);
       });
     };
-    request.check = [this](const AuthAnswer& answer) {
-      const bool has_expired = answer.expires_unix_s != 0 && answer.expires_unix_s <= now_unix_s();
+    request.check = [this](const AuthResult& result) {
+      const bool has_expired = result.expires_unix_s != 0 && result.expires_unix_s <= now_unix_s();
       return has_expired ? Status(Code::kInvalid, "the token has expired") : Status();
     };
-    request.done = [this, token](const AuthAnswer& answer) {
-      if (answer.status.ok() && answer.expires_unix_s != 0)
-        cache_.insert(token, answer.principal, answer.expires_unix_s);
+    request.done = [this, token](const AuthResult& result) {
+      if (result.status.ok() && result.expires_unix_s != 0)
+        cache_.insert(token, result.principal, result.expires_unix_s);
       auto waiting = verifying_.extract(token);
-      for (PrincipalDone& done : waiting.mapped()) done(answer.status, answer.principal);
+      for (PrincipalDone& done : waiting.mapped()) done(result.status, result.principal);
     };
     const auto digest = new_sha256();
     digest->add(token);
@@ -412,25 +412,25 @@ class Backend final : public HostAuthBackend {
     ask(&token_verifiers_, 0, std::move(request));
   }
 
-  // Asks the plugins from `index` on, until one answers something else than not_found.
+  // Asks the plugins from `index` on, until one returns something else than not_found.
   void ask(Chain* chain, size_t index, ChainRequest request) {
     AsyncPlugin& asked = (*chain)[index];
     auto call = request.call;
     const Status* remembered = asked.refusals.find(request.token_digest, executor_->clock().monotonic_ns());
-    const PendingAnswers::Sender sender = pending_.expect(
+    const PendingResults::Sender sender = pending_.expect(
         options_.plugin_timeout_ns,
-        [this, chain, index, request = std::move(request)](AuthAnswer answer) mutable {
+        [this, chain, index, request = std::move(request)](AuthResult result) mutable {
           AsyncPlugin& from = (*chain)[index];
-          if (answer.is_remembered && !request.token_digest.empty())
-            from.refusals.insert(request.token_digest, answer.status, executor_->clock().monotonic_ns());
-          if (answer.status.code() == Code::kNotFound && index + 1 < chain->size())
+          if (result.is_remembered && !request.token_digest.empty())
+            from.refusals.insert(request.token_digest, result.status, executor_->clock().monotonic_ns());
+          if (result.status.code() == Code::kNotFound && index + 1 < chain->size())
             return ask(chain, index + 1, std::move(request));
-          if (answer.status.ok() && request.check) answer.status = request.check(answer);
-          if (!answer.status.ok())
-            answer = AuthAnswer::of(failure_of(from.plugin.name, *from.state, answer.status));
-          request.done(std::move(answer));
+          if (result.status.ok() && request.check) result.status = request.check(result);
+          if (!result.status.ok())
+            result = AuthResult::of(failure_of(from.plugin.name, *from.state, result.status));
+          request.done(std::move(result));
         });
-    if (remembered != nullptr) return sender.send(AuthAnswer::of(*remembered));
+    if (remembered != nullptr) return sender.send(AuthResult::of(*remembered));
     const auto deadline =
         std::chrono::steady_clock::now() + std::chrono::nanoseconds(options_.plugin_timeout_ns);
     submit(&asked.pool, sender,
@@ -455,7 +455,7 @@ class Backend final : public HostAuthBackend {
   DetachedPool bcrypt_;
   TokenCache cache_;
   std::unordered_map<std::string, std::vector<PrincipalDone>> verifying_;  // by token
-  PendingAnswers pending_;
+  PendingResults pending_;
   bool is_stopped_ = false;
 };
 

@@ -40,10 +40,10 @@ class HostAuthBackend : public AuthBackend {
   // `executor` must exist until stop().
   static std::unique_ptr<HostAuthBackend> make(Executor* executor, const AuthBackendOptions& options);
 
-  // Drops the callbacks that have not run, and all later ones. Call it after the loop's last turn, while what
-  // the callbacks refer to still exists. Tells the plugins, and waits a moment for them.
+  // Drops the callbacks that have not run, and all later ones. Call it after the loop's last iteration, while
+  // what the callbacks refer to still exists. Notifies the plugins, and waits a moment for them.
   virtual void stop() = 0;
-  // For each plugin (0 if it has no worker threads): the age of the oldest call that it has not answered
+  // For each plugin (0 if it has no worker threads): the age of the oldest call that it has not completed
   // or not returned from, even if the client was refused long ago.
   virtual std::map<std::string, double> oldest_call_seconds() const = 0;
   // Has the plugins reload, in the background.

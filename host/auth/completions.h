@@ -1,10 +1,10 @@
-// What a verifier or an issuer gives its answer to. [thread-safe]
+// What a verifier or an issuer gives its result to. [thread-safe]
 #pragma once
 
 #include <atomic>
 
-#include "host/auth/answer.h"
 #include "host/auth/open_calls.h"
+#include "host/auth/result.h"
 #include "quorate/plugin/auth_revocation.h"
 
 namespace quorate::host {
@@ -14,12 +14,12 @@ class CompletionBase : public plugin::Counted<Interface>,
                        public plugin::PasswordBinding,
                        public plugin::VerdictOptions {
  public:
-  CompletionBase(PendingAnswers::Sender sender, OpenCalls::Token call)
+  CompletionBase(PendingResults::Sender sender, OpenCalls::Token call)
       : sender_(std::move(sender)), call_(std::move(call)) {}
   ~CompletionBase() override {
-    if (!is_answered_)
-      answer(
-          AuthAnswer::of(plugin::Status(plugin::Code::kInternal, "dropped the request without an answer")));
+    if (!is_complete_)
+      complete(
+          AuthResult::of(plugin::Status(plugin::Code::kInternal, "dropped the request without an answer")));
   }
 
   void* query(const char* id) noexcept final {
@@ -36,23 +36,23 @@ class CompletionBase : public plugin::Counted<Interface>,
   void remember_refusal() noexcept final { is_remembered_ = true; }
 
   void reject(const plugin::Status& why) noexcept final {
-    answer(AuthAnswer::of(why.ok() ? plugin::Status(plugin::Code::kInternal, "rejected with the status ok")
-                                   : why));
+    complete(AuthResult::of(why.ok() ? plugin::Status(plugin::Code::kInternal, "rejected with the status ok")
+                                     : why));
   }
 
  protected:
   bool drops_recheck() const { return needs_recheck_ && !knows_of_recheck_; }
-  void answer(AuthAnswer result) {
-    if (is_answered_.exchange(true)) return;
+  void complete(AuthResult result) {
+    if (is_complete_.exchange(true)) return;
     call_.reset();
     result.is_remembered = is_remembered_;
     sender_.send(std::move(result));
   }
 
  private:
-  const PendingAnswers::Sender sender_;
+  const PendingResults::Sender sender_;
   OpenCalls::Token call_;
-  std::atomic<bool> is_answered_{false}, needs_recheck_{false}, knows_of_recheck_{false},
+  std::atomic<bool> is_complete_{false}, needs_recheck_{false}, knows_of_recheck_{false},
       is_remembered_{false};
   std::atomic<uint64_t> password_id_{0};
 };
@@ -61,10 +61,10 @@ class VerifierCompletion final : public CompletionBase<plugin::Completion> {
  public:
   using CompletionBase::CompletionBase;
   void accept(const plugin::PrincipalInfo& info) noexcept override {
-    AuthAnswer result = AuthAnswer::of_principal(info);
+    AuthResult result = AuthResult::of_principal(info);
     if (!result.principal.external) result.principal.password_id = password_id();
     result.principal.needs_recheck = needs_recheck();
-    answer(std::move(result));
+    complete(std::move(result));
   }
 };
 
@@ -72,7 +72,7 @@ class IssuerCompletion final : public CompletionBase<plugin::TokenCompletion> {
  public:
   using CompletionBase::CompletionBase;
   void issue(plugin::ByteView token) noexcept override {
-    if (!drops_recheck()) return answer(AuthAnswer::of_token(token));
+    if (!drops_recheck()) return complete(AuthResult::of_token(token));
     reject({plugin::Code::kUnsupported,
             "its tokens cannot end streams, as the login's plugin asks; upgrade it"});
   }

@@ -8,7 +8,7 @@ namespace quorate::host {
 
 void PluginLifecycle::reload() {
   if (entry.query<plugin::AuthReload>() == nullptr) return;
-  const auto say = [log = log_, name = entry.name](const plugin::Status& status) {
+  const auto log_result = [log = log_, name = entry.name](const plugin::Status& status) {
     if (log == nullptr) return;
     if (status.ok())
       return log->write(plugin::LogLevel::kInfo, "host/auth", "reloaded an auth plugin",
@@ -17,7 +17,7 @@ void PluginLifecycle::reload() {
                json_fields({{"plugin", name}, {"error", status.text()}}));
   };
   if (is_queued_->exchange(true)) return;
-  const bool has_thread = thread_.submit([kept = entry, shared = state, is_queued = is_queued_, say] {
+  const bool has_thread = thread_.submit([kept = entry, shared = state, is_queued = is_queued_, log_result] {
     *is_queued = false;
     plugin::Status status;
     const plugin::Status escaped =
@@ -27,11 +27,11 @@ void PluginLifecycle::reload() {
       status = escaped;
     }
     ++(status.ok() ? shared->reloads : shared->errors);
-    say(status);
+    log_result(status);
   });
   if (has_thread) return;
   *is_queued_ = false;
-  say({plugin::Code::kRetryable, "cannot start a thread"});
+  log_result({plugin::Code::kRetryable, "cannot start a thread"});
 }
 
 std::future<void> PluginLifecycle::stop() {

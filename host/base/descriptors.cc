@@ -23,7 +23,7 @@ uint64_t raise_open_file_limit() {
 
 uint64_t engine_files_for(uint64_t limit, uint64_t memory_bytes) {
   constexpr uint64_t kForClients = 65536;
-  constexpr uint64_t kMost = 16384;              // about 160 GB of tables
+  constexpr uint64_t kMaxFiles = 16384;          // about 160 GB of tables
   constexpr uint64_t kMemoryPerFile = 1u << 20;  // its index takes about a twentieth of that
   const uint64_t spare = limit - std::min(limit, kForClients);
   // Each table is reserved twice, so 3 % cost the clients 6 %. A very low limit leaves them all.
@@ -31,7 +31,7 @@ uint64_t engine_files_for(uint64_t limit, uint64_t memory_bytes) {
   const uint64_t share = (limit - std::min(limit, kLowLimit)) / 100 * 3;
   return std::clamp(
       std::min(kDefaultEngineFiles + std::max(share, spare / 16), memory_bytes / kMemoryPerFile),
-      kDefaultEngineFiles, kMost);
+      kDefaultEngineFiles, kMaxFiles);
 }
 
 DescriptorPlan plan_descriptors(uint64_t limit, uint64_t engine_files, uint64_t io_threads) {

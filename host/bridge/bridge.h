@@ -1,7 +1,7 @@
 // Carries calls between transports on an I/O thread and core on the event loop (ADR 23). Each side sees the
 // interfaces of quorate/plugin/transport.h and http.h, and its objects are used only on its own thread.
 //
-// Core's questions about queues are answered on the loop: output is charged from the moment it is written,
+// Core's queries about queues are served on the loop: output is charged from the moment it is written,
 // until the I/O side reports that the transport has it. Large changes are reported at once, and so is any
 // release while a response waits for memory. Others follow within 50 ms.
 //
@@ -28,7 +28,7 @@ class Bridge : public std::enable_shared_from_this<Bridge> {
   Mailbox& to_loop() { return *to_loop_; }
   Mailbox& to_io() { return *to_io_; }
 
-  // [loop] Tells the I/O side what the other connections hold.
+  // [loop] Reports to the I/O side what the other connections hold.
   void publish_totals() { remote_pool_.publish(pool_.totals()); }
   // [io] Best called after the sessions have flushed. Otherwise it runs in the next iteration.
   void send_urgent_reports();
@@ -112,7 +112,7 @@ class BridgedConnection : public plugin::Counted<plugin::Object>,
   // [io]
   flow::RemoteAccount remote_account_;
   std::vector<plugin::Ref<BridgedCall>> changed_calls_;
-  std::vector<plugin::Ref<BridgedCall>> queued_calls_;  // a transport does not say when their queues empty
+  std::vector<plugin::Ref<BridgedCall>> queued_calls_;  // a transport does not report when their queues empty
   uint64_t delivered_ = 0, received_ = 0;
   uint32_t early_messages_ = 0;  // see BridgedCall::read_ahead()
   bool is_urgent_ = false, has_changed_ = false, is_closed_ = false;

@@ -46,7 +46,7 @@ class BridgedCall final : public plugin::Counted<plugin::HttpReader>,
   void on_half_close() noexcept override;
   void on_writable() noexcept override;
   void on_end(const plugin::End& end) noexcept override;
-  // Tells the loop how the queue has changed. True: it is not empty.
+  // Reports to the loop how the queue has changed. True: it is not empty.
   bool report();
   bool has_changed = false, has_queue = false;  // it is in that list of its connection
 
@@ -90,7 +90,7 @@ class BridgedCall final : public plugin::Counted<plugin::HttpReader>,
   uint64_t in_window_ = 0;  // of in_flight_, what does not count as queued
   uint8_t code_ = 0;
   bool is_open_ = true, has_failed_ = false, is_websocket_ = false;
-  bool owes_half_close_ = false, owes_writable_ = false;
+  bool half_close_due_ = false, writable_due_ = false;
 
   // [io]
   plugin::Ref<plugin::Writer> writer_;  // null after the end

@@ -75,8 +75,8 @@ Buffer BridgedCall::take_early() {
 
 void BridgedCall::receive_half_close() {
   if (!is_open_ || is_websocket_) return;  // only the handshake has ended
-  owes_half_close_ = early_ != nullptr;
-  if (!owes_half_close_) reader_->on_half_close();
+  half_close_due_ = early_ != nullptr;
+  if (!half_close_due_) reader_->on_half_close();
 }
 
 void BridgedCall::request(uint64_t messages) noexcept {
@@ -92,7 +92,7 @@ void BridgedCall::resume() {
     --credit_;
     reader_->on_message(take_early());
   }
-  if (owes_half_close_) receive_half_close();
+  if (half_close_due_) receive_half_close();
   if (!is_open_) end({.cause = has_failed_ ? EndCause::kProtocolError : EndCause::kFinished, .code = code_});
 }
 
@@ -129,7 +129,7 @@ void BridgedCall::send(Output kind, View<Buffer> bytes) {
     bytes = {};  // a refused charge counts too, and is released like any other
   }
   in_flight_ += size;
-  owes_writable_ = owes_writable_ || is_congested();
+  writable_due_ = writable_due_ || is_congested();
   Mailbox& mailbox = connection_->bridge().to_io();
   mailbox.attach(bytes);
   mailbox.push([self = share(), kind, pieces = bytes.size, size] { self->deliver(kind, pieces, size); });
@@ -152,8 +152,8 @@ void BridgedCall::receive_report(uint64_t delivered, uint64_t queued) {
   in_flight_ -= delivered;
   in_window_ -= std::min(in_window_, delivered);
   queued_ = queued;
-  const bool was_congested = std::exchange(owes_writable_, is_congested());
-  if (was_congested && !owes_writable_) reader_->on_writable();
+  const bool was_congested = std::exchange(writable_due_, is_congested());
+  if (was_congested && !writable_due_) reader_->on_writable();
 }
 
 // ---- The end

@@ -32,7 +32,7 @@ void Mailbox::flush() {
   {
     const std::lock_guard lock(mutex_);
     backlog_.fetch_add(std::exchange(filling_bytes_, 0), std::memory_order_relaxed);
-    if (!sent_.tasks.empty()) {  // the receiver was told already
+    if (!sent_.tasks.empty()) {  // the receiver was notified already
       std::ranges::move(filling_.tasks, std::back_inserter(sent_.tasks));
       std::ranges::move(filling_.buffers, std::back_inserter(sent_.buffers));
       return filling_.clear();

@@ -49,15 +49,15 @@ Status discover(Config* config, LogSink* log, const DiscoveryLookups& lookups) {
   if (Status s = discover_urls(query, &urls, lookups.records); !s.ok()) return s;
   Members members;
   if (Status s = members_of(*config, query, urls, lookups.addresses, &members); !s.ok()) return s;
-  const bool is_alone = members.size() == 1;
-  if (is_alone && config->node.join_existing && config->values.text("restore-from").empty())
+  const bool is_single_member = members.size() == 1;
+  if (is_single_member && config->node.join_existing && config->values.text("restore-from").empty())
     return invalid("the SRV records for " + query.names() +
                    " list only this member; with --initial-cluster-state=existing they must also list the "
                    "running members");
   if (log != nullptr)
-    log->write(is_alone ? LogLevel::kWarn : LogLevel::kInfo, "host/main",
-               is_alone ? "DNS lists only this member, which forms a cluster of its own"
-                        : "got the initial cluster from DNS",
+    log->write(is_single_member ? LogLevel::kWarn : LogLevel::kInfo, "host/main",
+               is_single_member ? "DNS lists only this member, which forms a cluster of its own"
+                                : "got the initial cluster from DNS",
                json_fields({{"records", query.names()}, {"peer-urls", join_list(urls)}}));
   for (const auto& [name, member_urls] : members)
     config->node.initial_cluster.emplace_back(name, texts_of(member_urls));

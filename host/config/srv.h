@@ -17,7 +17,7 @@ namespace quorate::host {
 std::optional<std::vector<std::string>> parse_srv_response(const std::string& response);
 
 // The targets of the records of that name: none if DNS says that there are none, and nothing if it does not
-// say.
+// respond.
 using SrvLookup = std::function<std::optional<std::vector<std::string>>(const std::string& name)>;
 std::optional<std::vector<std::string>> system_srv_lookup(const std::string& name);
 

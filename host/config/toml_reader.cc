@@ -17,7 +17,7 @@ struct ParserFailed : std::logic_error {
   ParserFailed() : std::logic_error("Error while parsing: a key or a value was expected") {}
 };
 
-// Where a ParserFailed came from, which does not say it. The parser reads in order, so it fails with every
+// Where a ParserFailed came from, which it does not record. The parser reads in order, so it fails with every
 // beginning of the text that has the line, and with none that lacks it.
 size_t line_of_failure(const std::string& toml) {
   std::vector<size_t> ends;  // of lines

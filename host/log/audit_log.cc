@@ -17,7 +17,7 @@ namespace {
 using plugin::LogLevel;
 using plugin::Status;
 
-constexpr mode_t kFileMode = 0600;  // the records say who used which keys
+constexpr mode_t kFileMode = 0600;  // the records show who used which keys
 
 std::string line_of(std::string_view record) {
   const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();

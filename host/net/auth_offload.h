@@ -14,7 +14,7 @@ class SocketConnection;
 // [loop]
 class AuthOffload final : public plugin::Counted<plugin::Offload> {
  public:
-  // Plugins are created before the loop. Until start() and after stop(), submit() answers retryable.
+  // Plugins are created before the loop. Until start() and after stop(), submit() returns retryable.
   // The handshakes of clients get `threads` threads, and so do the other jobs.
   void start(Executor* executor, uint32_t threads);
   // Finishes the queued jobs and joins the threads. REQUIRES: the executor still exists.

@@ -38,7 +38,7 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   uint64_t read_share(const SocketConnection* c);  // bytes that it may read before others come
   void read_again(SocketConnection* c);            // it has bytes left: when it is its turn again
   void add(SocketConnection* c);                   // takes over one reference
-  void remove(SocketConnection* c);                // the reference goes at the end of the turn
+  void remove(SocketConnection* c);                // the reference goes at the end of the iteration
   void close_all();
   uint64_t now_ns() const { return executor->clock().monotonic_ns(); }
   SendHelper* helper() { return helper_.get(); }         // null until it is of use
@@ -58,7 +58,7 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   uint64_t metrics = 0;  // accepted by metrics listeners
   ReadPace pace;
   std::vector<SocketConnection*> all;
-  std::function<void()> on_removed;  // a connection is gone: there may be room for another
+  std::function<void()> on_removed;  // a connection is gone: another may be admitted
   OfferTable<SocketConnection> offers;
 
   static constexpr uint64_t kReadBuffer = 64u << 10;
@@ -67,7 +67,7 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   HandshakeLimiter handshakes{options.max_handshakes, options.max_handshakes_per_address};
 
  private:
-  static constexpr size_t kLeastAgain = 16;    // of those that have more go on in every turn
+  static constexpr size_t kLeastAgain = 16;    // of those that have more go on in every iteration
   static constexpr size_t kWorthSharing = 16;  // connections: for fewer it is not woken
   void end_turn_of_working();
   bool has_helper();
@@ -82,8 +82,8 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   std::vector<SocketConnection*> removed_;
   bool again_is_posted_ = false;
   std::unique_ptr<SendHelper> helper_;
-  bool is_alone_ = false;                   // there was no thread for a helper
-  std::vector<SocketConnection*> sending_;  // with the helper
+  bool is_alone_ = false;                   // there was no thread for a SendHelper
+  std::vector<SocketConnection*> sending_;  // with the SendHelper
   std::unique_ptr<IoThreads> io_threads_;
 };
 

@@ -6,7 +6,7 @@
 #include <thread>
 #include <utility>
 
-#include "host/address/slow_answers.h"
+#include "host/address/slow_results.h"
 #include "host/loop/lanes.h"
 
 namespace quorate::host {
@@ -28,7 +28,7 @@ struct Resolver::Mailbox {
 // [loop] Who waits for which address.
 struct Resolver::Waiting {
   std::map<std::string, std::vector<Done>> by_address;
-  SlowAnswers<std::string, std::pair<Status, std::vector<SocketAddress>>> slow;
+  SlowResults<std::string, std::pair<Status, std::vector<SocketAddress>>> slow;
 
   void answer(const std::string& address, const Status& status, const std::vector<SocketAddress>& found) {
     auto at = by_address.find(address);

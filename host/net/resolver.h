@@ -22,7 +22,7 @@ class Resolver {
 
   // [loop] Looks an address up on a thread of its own and gives `done` the result, never inside this call.
   // Who asks for an address that is being looked up shares the answer. After a slow look-up, the next
-  // callers get its result at once while it is repeated (slow_answers.h). Errors: those of resolve() in
+  // callers get its result at once while it is repeated (slow_results.h). Errors: those of resolve() in
   // address.h; busy when kMost lookups are under way.
   using Done = UniqueFunction<void(const plugin::Status&, const std::vector<SocketAddress>&)>;
   void resolve(const std::string& address, Done done);

@@ -69,13 +69,13 @@ class SecureLayer final : private plugin::FilterSink {
   OnSecured end_handshake();
 
   // After hand_off(), this layer must pass no more data through the filter. It stays the one that closes the
-  // filter, because plugins are promised that this happens on the main loop.
+  // filter, because plugins are guaranteed that this happens on the main loop.
   bool can_hand_off() const;
   Handoff hand_off();
 
   // Closes the filter, whose close_notify goes to the output. A second call does nothing.
   void close();
-  // Lets go of the filter without closing it, for the layer on an I/O thread.
+  // Releases the filter without closing it, for the layer on an I/O thread.
   void release();
   // Drops what is not encrypted, and whatever the filter still writes. The output has been cleared.
   void stop_sending();

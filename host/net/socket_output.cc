@@ -14,13 +14,13 @@ void SocketOutput::prefetch() const {
 }
 
 // Whether a socket takes bytes shows only when it is given some. So while much is queued for all clients,
-// each gets only a little, and a crowd that does not read cannot fill the memory.
+// each gets only a little, and many clients that do not read cannot fill the memory.
 uint64_t SocketOutput::report_backlog(uint64_t send_mark) {
   constexpr uint64_t kSharedBytes = 2u << 20, kMinLimit = 4u << 10;
   if (is_blocked_) return std::max(queued_, send_mark);
   if (total_ == nullptr || send_mark == 0) return queued_;
-  const uint64_t room = kSharedBytes - std::min(kSharedBytes, *total_);
-  limit_ = std::min(send_mark, std::max(room, kMinLimit));
+  const uint64_t available = kSharedBytes - std::min(kSharedBytes, *total_);
+  limit_ = std::min(send_mark, std::max(available, kMinLimit));
   check_limit();
   return std::max(queued_, send_mark - (limit_ - std::min(limit_, queued_)));
 }
@@ -29,7 +29,7 @@ int64_t SocketOutput::write(int fd) {
   QUORATE_ASSERT(!is_lent_ && !ready_.empty(), "a write needs bytes that the helper is not sending");
   iovec pieces[BufferQueue::kPiecesPerSend];
   const int64_t result = send_now(fd, ready_.gather(pieces));
-  if (result == -EAGAIN) is_blocked_ = owes_wakeup_ = true;
+  if (result == -EAGAIN) is_blocked_ = wakeup_due_ = true;
   drop_sent(result);
   return result;
 }

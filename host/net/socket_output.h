@@ -59,24 +59,24 @@ class SocketOutput {
   // ---- Backpressure
   // The sender has pushed all that it has for now.
   void check_limit() {
-    if (queued_ >= limit_) owes_wakeup_ = true;
+    if (queued_ >= limit_) wakeup_due_ = true;
   }
   // Returns what the sender is to compare with the send mark, which may be more than queued(). This is no
-  // mere query: it updates the limit, and a sender that is told to wait is owed a wakeup.
+  // mere query: it updates the limit, and a sender that has to wait must get a wakeup.
   uint64_t report_backlog(uint64_t send_mark);
   // Returns true once, when a sender that had to wait should go on.
   bool take_wakeup(uint64_t send_mark) {
-    return !is_blocked_ && queued_ <= send_mark / 2 && std::exchange(owes_wakeup_, false);
+    return !is_blocked_ && queued_ <= send_mark / 2 && std::exchange(wakeup_due_, false);
   }
-  // The socket has room again. Returns whether it was full.
+  // The socket is writable again. Returns whether it was full.
   bool unblock() { return std::exchange(is_blocked_, false); }
 
   // ---- Sending. Results are the bytes that the socket has taken, or -errno.
   // Makes one system call. After -EAGAIN the output is blocked.
   int64_t write(int fd);
-  // Leaves that system call to the helper, unless it has enough to do.
+  // Leaves that system call to the SendHelper, unless it has enough to do.
   void lend(int fd, SendHelper& helper);
-  // Ends the loan, and sends here if the helper has not begun. Returns nothing while the helper is sending.
+  // Ends the loan, and sends here if the SendHelper has not begun. Returns nothing while it is sending.
   // -EAGAIN does not block the output, since the event that would unblock it may have passed.
   std::optional<int64_t> collect(SendHelper& helper);
 
@@ -103,7 +103,7 @@ class SocketOutput {
   uint64_t* total_ = nullptr;
   SendHelper::Job job_;
   bool is_blocked_ = false;
-  bool owes_wakeup_ = false;
+  bool wakeup_due_ = false;
   bool is_lent_ = false;
 };
 

@@ -1,5 +1,5 @@
 // Runs the core on a member's data without a server: for a migration, restore, import, save or
-// defragmentation. The caller's thread turns the loop.
+// defragmentation. The caller's thread runs the loop.
 #pragma once
 
 #include "host/loop/loop.h"
@@ -18,7 +18,7 @@ class OfflineSession {
  public:
   // `log` lives as long as the process.
   explicit OfflineSession(LogSink* log);
-  // Waits for the work of the helper threads.
+  // Waits for the work of the worker threads.
   ~OfflineSession() { executor_.finish_lanes(); }
 
   // Each result is valid as long as the session and the arguments.

@@ -39,7 +39,7 @@ Status make_folder(const char* flag, const std::string& path) {
   return folder_error(flag, path, errno);
 }
 
-// Where there is none yet, it must be possible to make one: /proc says so only when it is tried.
+// Where there is none yet, it must be possible to make one: /proc shows that only when it is tried.
 Status check_writable(const char* flag, const std::string& path) {
   std::string there = path, missing;
   while (access(there.c_str(), F_OK) != 0 && there.size() > 1) {

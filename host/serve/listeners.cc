@@ -79,7 +79,7 @@ Listeners::Listeners(const Config& config, const PluginsConfig& plugins,
 
 void Listeners::add(const char* flag, const std::vector<Url>& urls, ListenOptions options) {
   options.reuse_port = config_.reuse_port;
-  options.held = options.role == ListenerRole::kClient;  // probes are answered while the member catches up
+  options.held = options.role == ListenerRole::kClient;  // probes are served while the member catches up
   for (const Url& url : urls) {
     QUORATE_ASSERT(!url.is_secure() || channel_ != nullptr, "SecureChannel::open() has refused such a URL");
     options.address = url.address();

@@ -20,7 +20,7 @@ bool is_verdict(const Status& status) {
   return status.ok() || status.code() == Code::kInvalid || status.code() == Code::kNotFound;
 }
 
-// Whether `result` is a lasting answer about the entry that a request names, as opposed to a fault of the
+// Whether `result` is a lasting verdict on the entry that a request names, as opposed to a fault of the
 // server, after which another server or another attempt may succeed.
 bool is_about_entry(int result) {
   switch (result) {

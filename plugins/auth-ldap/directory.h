@@ -42,8 +42,8 @@ class Directory {
   plugin::Files* const files_;
   plugin::Log* const log_;
   TlsContextCache tls_contexts_;
-  std::atomic<size_t> preferred_server_{0};  // the one that answered last
-  // No server answers within its share of the timeout, so the first one gets all of it.
+  std::atomic<size_t> preferred_server_{0};  // the one that responded last
+  // No server responds within its share of the timeout, so the first one gets all of it.
   std::atomic<bool> needs_whole_timeout_{false};
   std::vector<ServerAddresses> addresses_{options_.servers.size()};
 };

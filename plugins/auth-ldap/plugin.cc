@@ -93,7 +93,7 @@ class LdapPlugin final : public plugin::Counted<plugin::Object>,
   }
 
  private:
-  // Each login gets a thread to itself, so that the host's workers stay free to answer from the cache while
+  // Each login gets a thread to itself, so that the host's workers stay free to respond from the cache while
   // the directory hangs. Threads are reused, because GnuTLS keeps memory for every thread that has used it.
   Status submit(std::unique_ptr<Login> login) {
     const std::lock_guard lock(mutex_);

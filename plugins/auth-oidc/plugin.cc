@@ -29,7 +29,7 @@ struct Provider {
   KeyCache keys;
 };
 
-// A token of a known issuer, on its way to an answer.
+// A token of a known issuer, on its way to a result.
 struct Request {
   // not_found: only a key that `keys` lacks could verify the token.
   Status try_to_accept(const KeySet& keys) const {
@@ -135,7 +135,7 @@ class OidcPlugin final : public plugin::Counted<plugin::Object>,
   }
 
  private:
-  // Ok: `completion` has its answer, or will get it.
+  // Ok: `completion` has its result, or will get it.
   Status verify(std::string_view text, Completion* completion) {
     std::optional<Token> token = text.size() <= plugin::kMaxTokenBytes ? Token::parse(text) : std::nullopt;
     if (!token) return Status(Code::kNotFound, "it is not a JWT of at most 15 KiB");

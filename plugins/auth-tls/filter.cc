@@ -42,10 +42,10 @@ const BIO_METHOD* wire_method() {
   static BIO_METHOD* const method = [] {
     BIO_METHOD* made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "quorate");
     if (made == nullptr) throw std::bad_alloc();
-    BIO_meth_set_read_ex(made, [](BIO* bio, char* into, size_t room, size_t* got) noexcept {
+    BIO_meth_set_read_ex(made, [](BIO* bio, char* into, size_t capacity, size_t* got) noexcept {
       ByteView& in = static_cast<Wire*>(BIO_get_data(bio))->in;
       BIO_clear_retry_flags(bio);
-      *got = std::min<size_t>(room, in.size);
+      *got = std::min<size_t>(capacity, in.size);
       if (*got == 0) {
         BIO_set_retry_read(bio);
         return 0;
@@ -208,8 +208,8 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>,
       return Status(Code::kInvalid, "the response is not TLS; the peer may be listening on an http URL");
     if (ssl_) return Status(Code::kInvalid, "malformed TLS record");
     if (waiting_[0] >= 'A' && waiting_[0] <= 'Z' && !waiting_.starts_with("PRI ")) {
-      const Buffer answer = Buffer::copy_of(view_of(kUseHttps));
-      sink->to_wire({&answer, 1});
+      const Buffer response = Buffer::copy_of(view_of(kUseHttps));
+      sink->to_wire({&response, 1});
     }
     return Status(Code::kInvalid,
                   "the first bytes are not a TLS handshake; the other side must use an https URL");

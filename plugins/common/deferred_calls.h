@@ -1,5 +1,5 @@
-// The calls that have something to tell core at the next flush. A session must not call core from within a
-// method that core has called, so it defers such calls here.
+// The calls that have something to report to core at the next flush. A session must not call core from within
+// a method that core has called, so it defers such calls here.
 //
 // A call is in the list at most once. While the list runs, core may end any call, and so remove it, or defer
 // a call again, which then waits for the next run.

@@ -1,7 +1,8 @@
 // Decides when a session pings its peer, when it gives a silent peer up, and when the peer pings too often.
 // It only keeps times and counts: the session sends the pings and closes the connection.
 //
-// Any byte from the peer counts as an answer, because the answer to a ping may stand behind a large message.
+// Any byte from the peer counts as a response, because the response to a ping may stand behind a large
+// message.
 //
 // [loop]
 #pragma once
@@ -19,7 +20,7 @@ class KeepAlive {
  public:
   enum class Action : uint8_t { kNone, kPing, kGiveUp };
 
-  // ---- Whether the peer lives. `may_ping` is false before the handshake, and for a client without calls.
+  // ---- Whether the peer is alive. `may_ping` is false before the handshake, and for a client without calls.
   // The session has started, or has read something.
   void on_read(uint64_t now_ns) {
     quiet_since_ns_ = now_ns;
@@ -42,7 +43,7 @@ class KeepAlive {
     if (limits.keepalive_timeout_ns != 0) give_up_ns_ = now_ns + limits.keepalive_timeout_ns;
   }
 
-  // ---- Showing a peer that sends much that this side lives
+  // ---- Showing a peer that sends much that this side is alive
   plugin::SignOfLife& sign_of_life() { return sign_of_life_; }
 
   // ---- The peer's pings, by the rules of gRPC's servers
@@ -63,7 +64,7 @@ class KeepAlive {
 
  private:
   uint64_t quiet_since_ns_ = 0;
-  uint64_t give_up_ns_ = 0;  // 0: no ping awaits its answer
+  uint64_t give_up_ns_ = 0;  // 0: no ping awaits its response
   plugin::SignOfLife sign_of_life_;
   uint64_t last_ping_ns_ = 0;
   uint32_t strikes_ = 0;

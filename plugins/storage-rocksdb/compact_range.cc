@@ -3,7 +3,7 @@
 // race.
 //
 // No option turns that flush off. But the library asks whether it is needed through the dynamic linker, which
-// finds this file's definition first (exports.map). That calls DB::Flush() and answers no. With a RocksDB
+// finds this file's definition first (exports.map). That calls DB::Flush() and returns false. With a RocksDB
 // that is linked otherwise, writes wait for the compaction instead.
 #include "compact_range.h"
 

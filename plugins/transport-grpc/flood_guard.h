@@ -5,7 +5,7 @@
 // buckets refill with time, and useful work earns tokens back, so a busy client that is being served never
 // runs out.
 //
-// [loop] It only decides. The session answers a verdict with GOAWAY.
+// [loop] It only decides. The session responds to a verdict with GOAWAY.
 #pragma once
 
 #include <cstdint>

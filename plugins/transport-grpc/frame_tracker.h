@@ -1,5 +1,5 @@
-// Finds out two things that nghttp2 does not tell: how many frames it has skipped, and whether a header block
-// is open.
+// Finds out two things that nghttp2 does not report: how many frames it has skipped, and whether a header
+// block is open.
 //
 // nghttp2 passes over a frame of an unknown type without a callback, so a flood of those would be free. The
 // tracker compares the bytes that nghttp2 was fed with the lengths of the frames that it has reported. The

@@ -60,8 +60,8 @@ class ReceiveWindow {
   }
 
   uint32_t first_window() const { return first_window_; }
-  // Adapts the first window to the bytes that are held unasked. Returns whether the peer must be told of a
-  // change.
+  // Adapts the first window to the bytes that are held unasked. Returns whether the peer must be notified of
+  // a change.
   bool adapt_first_window(uint64_t unasked_bytes, uint32_t usual_window) {
     constexpr uint64_t kMuchUnasked = 4u << 20;
     constexpr uint32_t kSmallWindow = 1024;
@@ -83,7 +83,7 @@ class ReceiveWindow {
 
   std::deque<Call*> waiting_;
   uint64_t admitted_bytes_ = 0;
-  uint32_t first_window_;  // as the peer was told last
+  uint32_t first_window_;  // as the peer was notified last
 };
 
 }  // namespace quorate::grpc

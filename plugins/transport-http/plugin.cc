@@ -40,7 +40,7 @@ class Transport final : public plugin::Counted<plugin::Transport>,
     return end != 0 && start[end] == ' ' && start.substr(0, end) != "PRI" ? Match::kYes : Match::kNo;
   }
   ByteView alpn() noexcept override { return {kAlpn.data(), kAlpn.size()}; }
-  // The listener serves no HTTP: the session tells the client so.
+  // The listener serves no HTTP: the session reports that to the client.
   Status serve(plugin::Connection* connection, plugin::CallHandler*,
                plugin::Session** out) noexcept override {
     return serve_http(connection, nullptr, nullptr, out);

@@ -304,7 +304,7 @@ void Session::want_flush() {
 
 // Large output is charged at once, so that core sees it when it asks whether there is memory for more.
 void Session::written() {
-  if (limits_.send_mark != 0 && output_.bytes() > limits_.send_mark / 2) exchange_->owes_writable_ = true;
+  if (limits_.send_mark != 0 && output_.bytes() > limits_.send_mark / 2) exchange_->writable_due_ = true;
   if (output_.bytes() > Intake::kLittle && !charge()) exchange_->abort();
   want_flush();
 }
@@ -320,7 +320,7 @@ void Session::send() {
 void Session::complete_exchange() {
   Exchange& exchange = *exchange_;
   if (exchange.is_open()) {
-    if (output_.bytes() > limits_.send_mark / 2 || !std::exchange(exchange.owes_writable_, false)) return;
+    if (output_.bytes() > limits_.send_mark / 2 || !std::exchange(exchange.writable_due_, false)) return;
     charge();
     return exchange.reader_->on_writable();
   }
@@ -344,7 +344,7 @@ void Session::end_exchange(EndCause cause, std::string_view why) {
   reader->on_end(end);
 }
 
-// Tells the client why, as far as the state of the response allows, and closes the connection.
+// Sends the client the reason, as far as the state of the response allows, and closes the connection.
 void Session::refuse(uint32_t status, std::string_view why) {
   if (std::exchange(is_closing_, true)) return;
   if (exchange_ && exchange_->is_websocket() && exchange_->is_open() && !exchange_->is_inside_frame()) {

@@ -61,7 +61,7 @@ class Exchange final : public plugin::Counted<plugin::HttpWriter> {
   bool awaits_continue_;
   bool is_inside_message_ = false;  // of a WebSocket: a fragment was written
   bool is_finished_ = false;
-  bool owes_writable_ = false;
+  bool writable_due_ = false;
 };
 
 class Session final : public plugin::Counted<plugin::Session>,

@@ -108,7 +108,7 @@ void IoThread::on_ready(SocketConnection* io_half, uint32_t events) {
   bridge_->to_loop().run_in_place();
 }
 
-void IoThread::on_main_turn_end() {
+void IoThread::on_main_iteration_end() {
   bridge_->publish_totals();
   if (!is_running() && executor_.needs_nested_turn()) wake_at(executor_.nested_turn(main_.now_ns()));
 }

@@ -28,7 +28,7 @@ class IoThread {
   void close_all();
   // REQUIRES: !is_running().
   void on_ready(SocketConnection* io_half, uint32_t events);
-  void on_main_turn_end();
+  void on_main_iteration_end();
 
   // Null: the transport must stay on the main loop.
   plugin::Transport* instance_of(plugin::Transport* root);

@@ -20,16 +20,16 @@ IoThread* IoThreads::least_used() {
 // for several clients.
 void IoThreads::on_turn_end() {
   constexpr uint64_t kManyConnections = 16, kManyBytes = 16u << 10;
-  Traffic turn = std::exchange(turn_, {});
+  Traffic iteration = std::exchange(iteration_, {});
   for (const auto& thread : threads_) {
-    thread->on_main_turn_end();
-    turn.bytes += std::exchange(thread->received, 0);
+    thread->on_main_iteration_end();
+    iteration.bytes += std::exchange(thread->received, 0);
   }
-  since_review_.writes += turn.writes;
-  since_review_.bytes += turn.bytes;
-  since_review_.connections += turn.connections;
-  const bool is_worth =
-      turn.connections >= kManyConnections || (turn.connections >= 2 && turn.bytes >= kManyBytes);
+  since_review_.writes += iteration.writes;
+  since_review_.bytes += iteration.bytes;
+  since_review_.connections += iteration.connections;
+  const bool is_worth = iteration.connections >= kManyConnections ||
+                        (iteration.connections >= 2 && iteration.bytes >= kManyBytes);
   if (is_worth && review_timer_ == 0 && main_.executor->is_busy()) start();
 }
 

@@ -16,9 +16,9 @@ class IoThreads {
   IoThread* least_used();
   // Core has written to a connection of any group.
   void count_output(const void* connection, uint64_t bytes) {
-    ++turn_.writes;
-    turn_.bytes += bytes;
-    if (std::exchange(last_written_, connection) != connection) ++turn_.connections;
+    ++iteration_.writes;
+    iteration_.bytes += bytes;
+    if (std::exchange(last_written_, connection) != connection) ++iteration_.connections;
   }
   void on_turn_end();
   void close_all();
@@ -35,7 +35,7 @@ class IoThreads {
   Hub& main_;
   std::vector<std::unique_ptr<IoThread>> threads_;
   const void* last_written_ = nullptr;
-  Traffic turn_, since_review_;
+  Traffic iteration_, since_review_;
   TimerId review_timer_ = 0;
 };
 

@@ -1,6 +1,6 @@
 // Joins the two halves of a client connection that an IoThread serves. The I/O half has the socket, the
 // filter and the session. The loop's half is what core sees. It also does the handshake and the closing, as
-// filters are promised. Internal to net.
+// filters are guaranteed. Internal to net.
 #pragma once
 
 #include "host/bridge/bridge.h"

@@ -5,7 +5,7 @@
 
 #include <sstream>
 
-#include "host/address/slow_answers.h"
+#include "host/address/slow_results.h"
 
 namespace quorate::host {
 namespace {
@@ -19,17 +19,17 @@ TEST(HostNames, TheSystemResolvesLocalhost) {
   EXPECT_TRUE(names.address_has_name({"127.0.0.1", 9}, {&localhost, 1}));
 }
 
-TEST(SlowAnswers, OnlySlowOnesAreKeptAndNotForLong) {
-  using Answers = SlowAnswers<int, int>;
-  Answers answers;
-  const Answers::Clock::time_point began, late = began + Answers::kSlow;
-  answers.record(1, 7, began, late);
-  answers.record(1, 8, began, late);
-  ASSERT_NE(answers.find(1, late), nullptr);
-  EXPECT_EQ(*answers.find(1, late), 8);
-  EXPECT_EQ(answers.find(1, late + Answers::kLifetime), nullptr);
-  answers.record(1, 9, late, late);
-  EXPECT_EQ(answers.find(1, late), nullptr) << "the resolver is fast again";
+TEST(SlowResults, OnlySlowOnesAreKeptAndNotForLong) {
+  using Results = SlowResults<int, int>;
+  Results results;
+  const Results::Clock::time_point began, late = began + Results::kSlow;
+  results.record(1, 7, began, late);
+  results.record(1, 8, began, late);
+  ASSERT_NE(results.find(1, late), nullptr);
+  EXPECT_EQ(*results.find(1, late), 8);
+  EXPECT_EQ(results.find(1, late + Results::kLifetime), nullptr);
+  results.record(1, 9, late, late);
+  EXPECT_EQ(results.find(1, late), nullptr) << "the resolver is fast again";
 }
 
 TEST(HostNames, EveryLineAndAliasOfTheHostsFileCounts) {

@@ -1,4 +1,4 @@
-// How the result of a worker thread or a plugin reaches the loop. What a plugin answers is checked here.
+// How the result of a worker thread or a plugin reaches the loop. What a plugin returns is checked here.
 #pragma once
 
 #include <map>
@@ -10,38 +10,38 @@
 
 namespace quorate::host {
 
-struct AuthAnswer {
+struct AuthResult {
   plugin::Status status;
   std::string text;  // a hash or a token
   Principal principal;
   uint64_t expires_unix_s = 0;
   bool is_remembered = false;  // the plugin wants this refusal repeated
 
-  static AuthAnswer of(plugin::Status status);
+  static AuthResult of(plugin::Status status);
   // These two have the status `internal` if the plugin has broken a rule of the SDK.
-  static AuthAnswer of_principal(const plugin::PrincipalInfo& info);
-  static AuthAnswer of_token(plugin::ByteView token);
+  static AuthResult of_principal(const plugin::PrincipalInfo& info);
+  static AuthResult of_token(plugin::ByteView token);
 };
 
-// The callbacks that wait for an answer. They stay on the loop; other threads hold only a Sender. [loop]
-class PendingAnswers {
+// The callbacks that wait for a result. They stay on the loop; other threads hold only a Sender. [loop]
+class PendingResults {
  public:
-  using Done = UniqueFunction<void(AuthAnswer)>;
+  using Done = UniqueFunction<void(AuthResult)>;
   struct Mailbox;
 
-  // [thread-safe] May outlive the PendingAnswers and the executor.
+  // [thread-safe] May outlive the PendingResults and the executor.
   class Sender {
    public:
     Sender(std::shared_ptr<Mailbox> mailbox, uint64_t id) : mailbox_(std::move(mailbox)), id_(id) {}
-    void send(AuthAnswer answer) const;  // only the first answer has an effect
+    void send(AuthResult result) const;  // only the first result has an effect
 
    private:
     std::shared_ptr<Mailbox> mailbox_;
     uint64_t id_;
   };
 
-  explicit PendingAnswers(Executor* executor);
-  ~PendingAnswers() { stop(); }
+  explicit PendingResults(Executor* executor);
+  ~PendingResults() { stop(); }
 
   // `done` runs in a later task. After `timeout_ns`, unless that is 0, it gets the status `retryable`.
   Sender expect(uint64_t timeout_ns, Done done);
@@ -53,7 +53,7 @@ class PendingAnswers {
     Done done;
     TimerId timer = 0;
   };
-  void deliver(uint64_t id, AuthAnswer answer);
+  void deliver(uint64_t id, AuthResult result);
 
   Executor* executor_;  // null after stop()
   const std::shared_ptr<Mailbox> mailbox_;

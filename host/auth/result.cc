@@ -1,4 +1,4 @@
-#include "host/auth/answer.h"
+#include "host/auth/result.h"
 
 #include <algorithm>
 #include <mutex>
@@ -30,55 +30,55 @@ std::string fault_of(const plugin::PrincipalInfo& info) {
 
 }  // namespace
 
-AuthAnswer AuthAnswer::of(Status status) {
-  AuthAnswer answer;
-  answer.status = std::move(status);
-  return answer;
+AuthResult AuthResult::of(Status status) {
+  AuthResult result;
+  result.status = std::move(status);
+  return result;
 }
 
-AuthAnswer AuthAnswer::of_principal(const plugin::PrincipalInfo& info) {
+AuthResult AuthResult::of_principal(const plugin::PrincipalInfo& info) {
   if (const std::string fault = fault_of(info); !fault.empty())
     return of(Status(Code::kInternal, "answered with " + fault));
-  AuthAnswer answer;
-  answer.principal.name.assign(info.name.chars(), info.name.size);
-  answer.principal.external = info.external != 0;
-  for (const ByteView group : info.groups) answer.principal.groups.emplace_back(group.chars(), group.size);
-  answer.principal.auth_revision = info.auth_revision;
-  answer.principal.expires_unix_s = answer.expires_unix_s = info.expires_unix_s;
-  return answer;
+  AuthResult result;
+  result.principal.name.assign(info.name.chars(), info.name.size);
+  result.principal.external = info.external != 0;
+  for (const ByteView group : info.groups) result.principal.groups.emplace_back(group.chars(), group.size);
+  result.principal.auth_revision = info.auth_revision;
+  result.principal.expires_unix_s = result.expires_unix_s = info.expires_unix_s;
+  return result;
 }
 
-AuthAnswer AuthAnswer::of_token(ByteView token) {
+AuthResult AuthResult::of_token(ByteView token) {
   if (token.size > plugin::kMaxTokenBytes)
     return of(Status(Code::kInternal, "issued a token of over " + std::to_string(plugin::kMaxTokenBytes) +
                                           " bytes; give the user fewer groups"));
   if (token.data == nullptr || token.empty() ||
       !std::all_of(token.data, token.data + token.size, [](uint8_t c) { return c > ' ' && c <= '~'; }))
     return of(Status(Code::kInternal, "issued a token that is empty or not printable ASCII"));
-  AuthAnswer answer;
-  answer.text.assign(token.chars(), token.size);
-  return answer;
+  AuthResult result;
+  result.text.assign(token.chars(), token.size);
+  return result;
 }
 
-struct PendingAnswers::Mailbox {
+struct PendingResults::Mailbox {
   std::mutex mutex;
-  PendingAnswers* owner = nullptr;  // written on the loop, under the mutex
+  PendingResults* owner = nullptr;  // written on the loop, under the mutex
 };
 
-void PendingAnswers::Sender::send(AuthAnswer answer) const {
+void PendingResults::Sender::send(AuthResult result) const {
   const std::lock_guard lock(mailbox_->mutex);
   if (mailbox_->owner == nullptr) return;
-  mailbox_->owner->executor_->post([mailbox = mailbox_, id = id_, answer = std::move(answer)]() mutable {
-    if (mailbox->owner != nullptr) mailbox->owner->deliver(id, std::move(answer));
+  mailbox_->owner->executor_->post([mailbox = mailbox_, id = id_, result = std::move(result)]() mutable {
+    if (mailbox->owner != nullptr) mailbox->owner->deliver(id, std::move(result));
   });
 }
 
-PendingAnswers::PendingAnswers(Executor* executor)
+PendingResults::PendingResults(Executor* executor)
     : executor_(executor), mailbox_(std::make_shared<Mailbox>()) {
   mailbox_->owner = this;
 }
 
-PendingAnswers::Sender PendingAnswers::expect(uint64_t timeout_ns, Done done) {
+PendingResults::Sender PendingResults::expect(uint64_t timeout_ns, Done done) {
   const uint64_t id = ++last_id_;
   if (executor_ == nullptr) return {mailbox_, id};
   Waiter& waiter = waiters_[id];
@@ -86,20 +86,20 @@ PendingAnswers::Sender PendingAnswers::expect(uint64_t timeout_ns, Done done) {
   if (timeout_ns != 0) {
     waiter.timer = executor_->at(executor_->clock().monotonic_ns() + timeout_ns, [this, id, timeout_ns] {
       const std::string text = "did not answer within " + std::to_string(timeout_ns / 1'000'000) + " ms";
-      deliver(id, AuthAnswer::of(Status(Code::kRetryable, text)));
+      deliver(id, AuthResult::of(Status(Code::kRetryable, text)));
     });
   }
   return {mailbox_, id};
 }
 
-void PendingAnswers::deliver(uint64_t id, AuthAnswer answer) {
+void PendingResults::deliver(uint64_t id, AuthResult result) {
   auto entry = waiters_.extract(id);
   if (entry.empty()) return;
   executor_->cancel(entry.mapped().timer);
-  entry.mapped().done(std::move(answer));
+  entry.mapped().done(std::move(result));
 }
 
-void PendingAnswers::stop() {
+void PendingResults::stop() {
   {
     const std::lock_guard lock(mailbox_->mutex);
     mailbox_->owner = nullptr;

@@ -10,7 +10,7 @@
 namespace quorate::host {
 
 template <typename Key, typename Value>
-class SlowAnswers {
+class SlowResults {
  public:
   using Clock = std::chrono::steady_clock;
   static constexpr std::chrono::milliseconds kSlow{500};  // half of the shortest timeout of a dial
