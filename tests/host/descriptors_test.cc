@@ -26,7 +26,7 @@ TEST(Descriptors, ClientsGetWhatWalAndEngineDoNotNeed) {
   }
 }
 
-TEST(Descriptors, TheEngineGetsMoreWhereClientsAndMemoryLeaveRoom) {
+TEST(Descriptors, TheEngineGetsMoreWhereClientsAndMemoryAllow) {
   constexpr uint64_t kGiB = 1U << 30;
   for (const uint64_t limit : {3U, 1024U, 2048U}) EXPECT_EQ(engine_files_for(limit, 64 * kGiB), 512U);
   EXPECT_EQ(engine_files_for(524288, kGiB / 4), 512U);

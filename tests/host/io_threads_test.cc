@@ -34,11 +34,11 @@ class IoThreadsTest : public NetTest {
   EchoCalls::Call* connect(Client* client) {
     client->connect(address_);
     bool wrote = false;
-    std::string answer;
+    std::string reply;
     EXPECT_TRUE(until([&] {
       if (!wrote) wrote = client->write("ECHO") == 4;
-      client->read(&answer);
-      return answer == "ECHO";
+      client->read(&reply);
+      return reply == "ECHO";
     }));
     return core_.calls.back().get();
   }
@@ -46,9 +46,9 @@ class IoThreadsTest : public NetTest {
   void round(std::vector<Client>& clients) {
     for (Client& client : clients) ASSERT_EQ(client.write("ping"), 4);
     for (Client& client : clients) {
-      std::string answer;
-      while (client.read(&answer) && answer.size() < 4) loop.turn(false);
-      ASSERT_EQ(answer, "ping");
+      std::string reply;
+      while (client.read(&reply) && reply.size() < 4) loop.turn(false);
+      ASSERT_EQ(reply, "ping");
     }
   }
 
@@ -124,23 +124,23 @@ class IoGroupTest : public IoThreadsTest, public ::testing::WithParamInterface<b
   bool charge(Client& client, uint64_t bytes) {
     stream_->counts.charge_per_read = bytes;
     client.write("x");
-    std::string answer;
-    EXPECT_TRUE(until([&] { return !client.read(&answer) || !answer.empty(); }));
-    return !answer.empty();
+    std::string reply;
+    EXPECT_TRUE(until([&] { return !client.read(&reply) || !reply.empty(); }));
+    return !reply.empty();
   }
 };
 INSTANTIATE_TEST_SUITE_P(Threads, IoGroupTest, ::testing::Bool());
 
-TEST_P(IoGroupTest, WhatCameBeforeTheEndIsDeliveredAndAnswered) {
+TEST_P(IoGroupTest, WhatCameBeforeTheEndIsDeliveredAndGetsAResponse) {
   serve(GetParam());
   Client client;
   connect(&client);
   const std::string last = pattern(0, 30'000);
   ASSERT_EQ(client.write(last), std::ssize(last));
   shutdown(client.fd, SHUT_WR);
-  std::string answer;
-  ASSERT_TRUE(until([&] { return !client.read(&answer); }));
-  EXPECT_TRUE(answer == last);
+  std::string reply;
+  ASSERT_TRUE(until([&] { return !client.read(&reply); }));
+  EXPECT_TRUE(reply == last);
 }
 
 TEST_P(IoGroupTest, AResetEndsTheCall) {
@@ -296,11 +296,11 @@ TEST_P(IoGroupTest, EveryByteArrivesOnceAndInOrder) {
     s.connection = connect(&s.client)->connection;
   };
   for (Stream& s : streams) renew(s);
-  for (int turn = 0; turn < 600; ++turn) {
+  for (int iteration = 0; iteration < 600; ++iteration) {
     for (Stream& s : streams) {
       const ssize_t size = s.client.write(pattern(s.sent, 1 + random() % (one_in(30) ? 200'000 : 300)));
       s.sent += static_cast<uint64_t>(std::max<ssize_t>(size, 0));
-      ASSERT_TRUE(!one_in(3) || s.read()) << "turn " << turn;
+      ASSERT_TRUE(!one_in(3) || s.read()) << "iteration " << iteration;
       if (!one_in(200)) continue;
       if (one_in(2))
         s.connection->close(one_in(2) ? plugin::CloseMode::kAbort : plugin::CloseMode::kGraceful);

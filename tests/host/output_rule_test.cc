@@ -65,7 +65,7 @@ class BusyLoop : public NetTest, public testing::WithParamInterface<plugin::List
       keep_posting(weak);
     });
   }
-  Work turn() {
+  Work iterate() {
     work_ = {};
     loop.turn(false);
     return work_;
@@ -84,11 +84,11 @@ TEST_P(BusyLoop, FlushesMoreOftenOnlyAfterMuchInput) {
   };
   echo.live[0]->connection->request_flush();
   write_all(100);
-  EXPECT_EQ(turn().flushes, 8u);
+  EXPECT_EQ(iterate().flushes, 8u);
   Work busy;
   for (int i = 0; i < 1000 && busy.read < kInputStep; ++i) {
     write_all(30'000);
-    busy = turn();
+    busy = iterate();
   }
   EXPECT_GE(busy.flushes, 16u);
 }
@@ -96,20 +96,20 @@ TEST_P(BusyLoop, FlushesMoreOftenOnlyAfterMuchInput) {
 TEST_P(BusyLoop, RunsTasksAgainOnlyAfterMuchInputAndStillReadsEverything) {
   const auto alive = std::make_shared<bool>();
   keep_posting(alive);
-  EXPECT_EQ(turn().tasks, 1u);
-  uint64_t unread = 0, busy_turns = 0;
+  EXPECT_EQ(iterate().tasks, 1u);
+  uint64_t unread = 0, busy_iterations = 0;
   for (int i = 0; i < 10; ++i) {
     unread += write_all(1'000'000);
-    const Work work = turn();
+    const Work work = iterate();
     unread -= work.read;
-    busy_turns += work.read >= kInputStep;
+    busy_iterations += work.read >= kInputStep;
     EXPECT_EQ(work.tasks > 1, work.read >= kInputStep);
     EXPECT_LE(work.tasks, 1 + work.read / kInputStep);
   }
-  EXPECT_GT(busy_turns, 0u);
+  EXPECT_GT(busy_iterations, 0u);
   work_ = {};
   EXPECT_TRUE(until([&] { return work_.read == unread; }));
-  EXPECT_EQ(turn().tasks, 1u);
+  EXPECT_EQ(iterate().tasks, 1u);
 }
 
 }  // namespace

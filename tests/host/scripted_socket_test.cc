@@ -62,7 +62,7 @@ TEST(ScriptedSocket, AGracefulCloseSendsEverythingAndThenLingersForASecond) {
   EXPECT_EQ(script.hub().all.size(), 0u);
 }
 
-TEST(ScriptedSocket, AFailedHandshakeSendsItsAlertAndMakesRoomForAnother) {
+TEST(ScriptedSocket, AFailedHandshakeSendsItsAlertAndFreesASlotForAnother) {
   Script script(0, ListenerRole::kClient, Security::kTls);
   Link& first = script.accept();
   script.accept();

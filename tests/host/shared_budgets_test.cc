@@ -33,11 +33,11 @@ class SharedBudgets : public NetTest {
     echo.live.back()->connection->charge(unread);
     return echo.live.back();
   }
-  static flow::Account& room(EchoSession* session) { return *flow::account_of(&*session->connection); }
+  static flow::Account& account(EchoSession* session) { return *flow::account_of(&*session->connection); }
   // Queues a response, as core does after a refusal. The flag is set when it is granted.
   const bool& wait_for(EchoSession* session, uint64_t bytes) {
     bool& is_granted = granted_.emplace_back(false);
-    room(session).push_response(
+    account(session).push_response(
         waiters_.emplace_back(loop, flow::Demand{bytes}, 0,
                               [&](const auto& grant) { is_granted = grant.has_value(); }),
         flow::Place::kBack);
@@ -65,8 +65,8 @@ class SharedBudgets : public NetTest {
 TEST_F(SharedBudgets, TheLargestStalledClientsAreClosed) {
   EchoSession *small = connect(2 * kMebibyte), *large = connect(9 * kMebibyte);
   EchoSession *reading = connect(4 * kMebibyte), *waiting = connect(0);
-  EXPECT_FALSE(room(waiting).has_room(2 * kMebibyte));
-  EXPECT_TRUE(room(waiting).has_room(kMebibyte / 2));
+  EXPECT_FALSE(account(waiting).has_room(2 * kMebibyte));
+  EXPECT_TRUE(account(waiting).has_room(kMebibyte / 2));
   const bool& is_granted = wait_for(waiting, 2 * kMebibyte);
   EXPECT_TRUE(until([&] {
     if (is_open(large)) {  // small responses on its other streams
@@ -99,8 +99,8 @@ TEST_F(SharedBudgets, AStalledClientStaysWhileThereIsMemory) {
   wait_for(stalled, kMebibyte);
   review_long([&] {
     ASSERT_TRUE(is_open(stalled));
-    EXPECT_FALSE(room(stalled).has_room(kMebibyte));
-    EXPECT_TRUE(room(other).has_room(2 * kMebibyte));
+    EXPECT_FALSE(account(stalled).has_room(kMebibyte));
+    EXPECT_TRUE(account(other).has_room(2 * kMebibyte));
   });
   EXPECT_EQ(net->client_buffers().closed_as_stalled(), 0u);
 }
@@ -108,7 +108,7 @@ TEST_F(SharedBudgets, AStalledClientStaysWhileThereIsMemory) {
 TEST_F(SharedBudgets, LargeResponsesLeaveMemoryForRequests) {
   while (true) {
     EchoSession* stalled = connect(0);
-    if (!room(stalled).has_room(2 * kMebibyte)) break;
+    if (!account(stalled).has_room(2 * kMebibyte)) break;
     stalled->connection->charge(2 * kMebibyte);
   }
   EXPECT_TRUE(connect(0)->connection->charge(3 * kMebibyte / 2));
@@ -120,7 +120,7 @@ TEST_F(SharedBudgets, AClientWithOnePausedStreamGetsItsOtherResponses) {
   const bool& is_granted = wait_for(client, 32'000);
   EXPECT_TRUE(until([&] { return is_granted; }));
   client->connection->charge(kMebibyte);
-  EXPECT_FALSE(room(client).has_room(32'000)) << "it gets a little at a time";
+  EXPECT_FALSE(account(client).has_room(32'000)) << "it gets a little at a time";
 }
 
 TEST_F(SharedBudgets, AClientThatHasReadMuchIsNotThrottled) {
@@ -134,13 +134,13 @@ TEST_F(SharedBudgets, AClientThatHasReadMuchIsNotThrottled) {
   }));
   connect(3 * kMebibyte);
   client->connection->charge(500'000);
-  EXPECT_TRUE(room(client).has_room(kMebibyte));
+  EXPECT_TRUE(account(client).has_room(kMebibyte));
 }
 
 TEST_F(SharedBudgets, WatchesThatUseUpTheBudgetDoNotHangForEver) {
   const auto watching = [&](int64_t bytes) {
     EchoSession* session = connect(0);
-    room(session).keep(bytes);
+    account(session).keep(bytes);
     session->connection->charge(bytes);
     return session;
   };

@@ -189,7 +189,7 @@ TEST(SocketOutput, GetsBackWhatItHasLent) {
   EXPECT_EQ(output.queued(), 0u);
 }
 
-// Secures at its first read, passes bytes through unchanged, and says "bye" when it is closed.
+// Secures at its first read, passes bytes through unchanged, and sends "bye" when it is closed.
 class PassingFilter final : public plugin::Counted<plugin::Filter> {
  public:
   plugin::Status from_wire(plugin::ByteView bytes, plugin::FilterSink* sink) noexcept override {

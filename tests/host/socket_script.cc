@@ -141,7 +141,7 @@ class RecordingFilter final : public plugin::Counted<plugin::Filter>, public plu
   }
   Status resume(plugin::FilterSink* sink) noexcept override {
     script_.record(&link_, "resume");
-    if (speaks_first_) say_hello(sink);
+    if (speaks_first_) send_hello(sink);
     return {};
   }
   Status close(plugin::FilterSink* sink) noexcept override {
@@ -155,19 +155,19 @@ class RecordingFilter final : public plugin::Counted<plugin::Filter>, public plu
     const Buffer bytes = buffer_of(text);
     sink->to_wire({&bytes, 1});
   }
-  void say_hello(plugin::FilterSink* sink) {
-    if (!std::exchange(has_said_hello_, true)) emit(kHello, sink);
+  void send_hello(plugin::FilterSink* sink) {
+    if (!std::exchange(has_sent_hello_, true)) emit(kHello, sink);
   }
   void end_handshake(plugin::FilterSink* sink) {
     is_secured_ = true;
-    say_hello(sink);
+    send_hello(sink);
     sink->secured({"script", 6}, {"alice", 5});
   }
 
   Script& script_;
   Link& link_;
   const bool speaks_first_;
-  bool has_said_hello_ = false, is_secured_ = false, has_ended_ = false;
+  bool has_sent_hello_ = false, is_secured_ = false, has_ended_ = false;
 };
 
 class RecordingChannel final : public plugin::Counted<plugin::Channel> {
@@ -336,17 +336,17 @@ void Script::advance(uint64_t ns) {
 
 // The executor runs as if nested in another loop, so this one has the clock and passes the events on.
 void Script::settle() {
-  for (int turns = 0; turns < 10'000; ++turns) {
+  for (int iterations = 0; iterations < 10'000; ++iterations) {
     std::array<epoll_event, 16> ready{};
     const int count = epoll_wait(epoll_fd_, ready.data(), ready.size(), 0);
     for (const epoll_event& event : std::span(ready).first(static_cast<size_t>(std::max(count, 0)))) {
       SocketConnection* const connection = static_cast<Link*>(event.data.ptr)->connection.get();
-      std::array<uint8_t, 4096> room{};
-      if (reads_ahead) connection->read_ahead(event.events, room);
+      std::array<uint8_t, 4096> scratch{};
+      if (reads_ahead) connection->read_ahead(event.events, scratch);
       executor_.nested_event(now_ns_, connection, event.events);
     }
     next_timer_ns_ = executor_.nested_turn(now_ns_);
-    if (count == 0 && turns != 0 && next_timer_ns_ != now_ns_) {
+    if (count == 0 && iterations != 0 && next_timer_ns_ != now_ns_) {
       return trace_.add("hub", "queued",
                         std::to_string(hub_->queued) + " on " + std::to_string(hub_->all.size()));
     }

@@ -19,8 +19,8 @@ inline constexpr char kPreface[] = "SCRIPT";
 // A session fails on a read that contains this.
 inline constexpr char kBadData = '!';
 
-// The filter's protocol. Each side says kHello. Then bytes arrive unchanged, and leave with a '~' before each
-// batch, so that the socket gets more bytes than the session has sent.
+// The filter's protocol. Each side sends kHello. Then bytes arrive unchanged, and leave with a '~' before
+// each batch, so that the socket gets more bytes than the session has sent.
 inline constexpr char kHello[] = "\x16\x03hello\n";
 inline constexpr char kBadRecord = '?';  // fails the filter, with an alert during the handshake
 inline constexpr char kCloseNotify = '$';

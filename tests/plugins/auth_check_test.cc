@@ -1,4 +1,5 @@
-// `quorate-plugin-check auth` on the shipped plugins and on planted bugs, and a member whose plugin throws.
+// `quorate-plugin-check auth` on the shipped plugins and on deliberately faulty ones, and a member whose
+// plugin throws.
 #include <gtest/gtest.h>
 
 #include "support/plugins/member.h"
@@ -141,7 +142,7 @@ TEST(AuthCheck, NamesTheContractThatEachFaultBreaks) {
         << contract;
 }
 
-// ---- A member whose plugin throws. tests/core/auth has verifiers that hang or answer nonsense.
+// ---- A member whose plugin throws. tests/core/auth has verifiers that hang or return nonsense.
 
 constexpr char kThrew[] = "plugin auth-sound: let an exception escape";
 constexpr char kPassword[] = "ann's long password";

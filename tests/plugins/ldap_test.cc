@@ -78,12 +78,12 @@ std::vector<int> error_results() {
     if (result != 9) results.push_back(result);  // 9 belongs to LDAPv2, and slapd aborts rather than send it
   return results;
 }
-// Those that are a lasting answer about one entry.
+// Those that are a lasting verdict on one entry.
 bool is_about_entry(int result) {
   return std::set{16, 19, 21, 32, 33, 34, 36, 48, 49, 50, 53, 64}.contains(result);
 }
 
-// A server that answers each request about cn=N,ou=results,dc=test with the result code N.
+// A server that responds to each request about cn=N,ou=results,dc=test with the result code N.
 SlapdSetup with_results() {
   std::string items = "overlay retcode\nretcode-parent ou=results,dc=test\n";
   for (const int result : error_results()) {
@@ -100,7 +100,7 @@ size_t binds_with_result(const Slapd& slapd, int result) {
 
 // ---- The plugin alone
 
-class Answer final : public plugin::Counted<plugin::Completion> {
+class Outcome final : public plugin::Counted<plugin::Completion> {
  public:
   void accept(const plugin::PrincipalInfo& info) noexcept override {
     std::string text(info.name.chars(), info.name.size);
@@ -137,10 +137,10 @@ class Ldap : public testing::Test {
   }
 
   std::future<std::string> start_login(const std::string& name, const std::string& password) {
-    const auto answer = plugin::make<Answer>();
-    std::future<std::string> future = answer->promise.get_future();
+    const auto outcome = plugin::make<Outcome>();
+    std::future<std::string> future = outcome->promise.get_future();
     static_cast<plugin::PasswordVerifier*>(root_->query(plugin::PasswordVerifier::kId))
-        ->verify_password({name.data(), name.size()}, {password.data(), password.size()}, answer.get());
+        ->verify_password({name.data(), name.size()}, {password.data(), password.size()}, outcome.get());
     return future;
   }
   // "DN: role role", or the error.
@@ -261,11 +261,11 @@ TEST_F(Ldap, ABindThatRejectsTheAccountIsFinalAndAnyOtherErrorMovesToTheNextServ
             {{"url", slapd.ldaps_url + "," + slapd.ldap_url}, {"user-dn", "cn={user},ou=results,dc=test"}}));
   for (const int result : error_results()) {
     SCOPED_TRACE(result);
-    const std::string answer = login(std::to_string(result));
+    const std::string outcome = login(std::to_string(result));
     if (is_about_entry(result))
-      EXPECT_EQ(answer, kWrong);
+      EXPECT_EQ(outcome, kWrong);
     else
-      EXPECT_TRUE(answer.starts_with("io: ") && has(answer, "the user's bind")) << answer;
+      EXPECT_TRUE(outcome.starts_with("io: ") && has(outcome, "the user's bind")) << outcome;
     EXPECT_EQ(binds_with_result(slapd, result), is_about_entry(result) ? 1u : 2u);
   }
   EXPECT_PRED2(has, log(), "the directory rejects the account: Server is unwilling to perform");
@@ -276,11 +276,11 @@ TEST_F(Ldap, AnErrorAboutOneGroupGrantsNothingAndSparesTheOtherGroups) {
   for (const int result : error_results()) {
     SCOPED_TRACE(result);
     use(by_dn(slapd, {{"roles.odd", "cn=" + std::to_string(result) + ",ou=results,dc=test"}}));
-    const std::string answer = login();
+    const std::string outcome = login();
     if (is_about_entry(result) || result == 10 || result == 54)
-      EXPECT_EQ(answer, kAnn);
+      EXPECT_EQ(outcome, kAnn);
     else
-      EXPECT_TRUE(answer.starts_with("io: ") && has(answer, "the search for a group")) << answer;
+      EXPECT_TRUE(outcome.starts_with("io: ") && has(outcome, "the search for a group")) << outcome;
   }
 }
 
@@ -398,13 +398,13 @@ TEST_F(Ldap, TimesOutAtASilentServerAndMovesToTheNext) {
   silent.freeze();
   for (const std::string& url : {silent.ldaps_url, silent.ldap_url}) {
     use(by_dn(silent, {{"url", url}, {"timeout-ms", "200"}}));
-    const std::string answer = login();
-    EXPECT_TRUE(answer.starts_with("retryable: " + url) && answer.ends_with("timed out")) << answer;
+    const std::string outcome = login();
+    EXPECT_TRUE(outcome.starts_with("retryable: " + url) && outcome.ends_with("timed out")) << outcome;
   }
   use(by_dn(good, {{"url", silent.ldaps_url + ", " + good.ldaps_url}, {"ca-file", silent.dir / "both"}}));
   EXPECT_EQ(login(), kAnn);
   EXPECT_EQ(login("ann", "guess"), kWrong);
-  EXPECT_EQ(log_->lines().size(), 1u) << "the second login begins at the server that answered\n" << log();
+  EXPECT_EQ(log_->lines().size(), 1u) << "the second login begins at the server that responded\n" << log();
 }
 
 TEST_F(Ldap, TimesOutInTheMiddleOfAMessage) {
@@ -418,10 +418,10 @@ TEST_F(Ldap, TimesOutInTheMiddleOfAMessage) {
   for (const auto& [scheme, bytes] : Settings{{"ldap", "\x30\x20\x02\x01\x01\x78\x10\x0a\x01\x01\x04\x01x"},
                                               {"ldaps", "\x16\x03\x03\x01\x01x"}}) {
     use(by_dn(slapd, {{"url", scheme + "://127.0.0.1:" + std::to_string(port)}, {"timeout-ms", "500"}}));
-    std::future<std::string> answer = start_login("ann", "pw-ann");
+    std::future<std::string> outcome = start_login("ann", "pw-ann");
     const int connection = accept(listener, nullptr, nullptr);
     EXPECT_GT(send(connection, bytes.data(), bytes.size(), MSG_NOSIGNAL), 0);
-    EXPECT_PRED2(has, answer.get(), "timed out");
+    EXPECT_PRED2(has, outcome.get(), "timed out");
     close(connection);
   }
   close(listener);

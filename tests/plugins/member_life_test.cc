@@ -74,9 +74,9 @@ TEST(ChangingTheEngine, MigrateWarnsIfItMayNotKnowTheOtherPlugins) {
   EXPECT_TRUE(guessed.out.starts_with("# if the member starts with --plugins")) << guessed.out;
   EXPECT_FALSE(has(guessed.err, "replace plugins.toml"));
   migrate.argv.push_back(member.flags[0]);
-  const Ended told = run(migrate);
-  EXPECT_PRED2(has, told.out, "auth-sound");
-  EXPECT_FALSE(has(told.out + told.err, "lacks its other plugins"));
+  const Ended informed = run(migrate);
+  EXPECT_PRED2(has, informed.out, "auth-sound");
+  EXPECT_FALSE(has(informed.out + informed.err, "lacks its other plugins"));
 
   replace_all(&toml, "rocksdb", "leveldb");
   write_text(file, toml);

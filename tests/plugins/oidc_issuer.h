@@ -116,7 +116,7 @@ class Issuer {
     url = "https://127.0.0.1:" + std::to_string(ntohs(address.sin_port));
     serve(kDiscovery, Json{{"issuer", url}, {"jwks_uri", url + "/keys"}}.dump());
     thread_ = std::thread([this] {
-      for (int fd = 0; (fd = accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC)) >= 0; close(fd)) answer(fd);
+      for (int fd = 0; (fd = accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC)) >= 0; close(fd)) respond(fd);
     });
   }
   ~Issuer() {
@@ -143,7 +143,7 @@ class Issuer {
   std::atomic<bool> is_hanging{false};
 
  private:
-  void answer(int fd) {
+  void respond(int fd) {
     wait_until(Millis(60'000), [this] { return !is_hanging; });
     const std::unique_ptr<SSL, decltype(&SSL_free)> ssl(SSL_new(context_.get()), SSL_free);
     SSL_set_fd(ssl.get(), fd);

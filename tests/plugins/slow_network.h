@@ -32,7 +32,7 @@ struct LoopbackSocket {
 };
 
 // Every name has the address 127.0.0.1, and no other record.
-inline void answer_dns_query(int fd) {
+inline void serve_dns_query(int fd) {
   std::string query(512, '\0');
   sockaddr_in from{};
   socklen_t size = sizeof from;
@@ -68,7 +68,7 @@ inline void with_silent_first_name_server(const std::function<void()>& body) {
     const LoopbackSocket silent(SOCK_DGRAM, 53, INADDR_LOOPBACK + 1), working(SOCK_DGRAM, 53);
     const std::jthread server([&](const std::stop_token& stop) {
       while (!stop.stop_requested())
-        if (working.is_readable()) answer_dns_query(working.fd);
+        if (working.is_readable()) serve_dns_query(working.fd);
     });
     body();
   }).join();

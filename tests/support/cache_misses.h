@@ -1,4 +1,4 @@
-// A tiny cache does not prove that a test reads the engine, because unsynced batches can answer every read.
+// A tiny cache does not prove that a test reads the engine, because unsynced batches can serve every read.
 #pragma once
 
 #include <string>

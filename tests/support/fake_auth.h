@@ -16,7 +16,7 @@ class FakeAuth final : public AuthBackend {
  public:
   explicit FakeAuth(Executor* executor) : executor_(executor) {}
 
-  std::optional<Principal> connections_are;    // what identify() says
+  std::optional<Principal> connections_are;    // what identify() returns
   std::map<std::string, Principal> passwords;  // external users, by "name:password"
   std::map<std::string, Principal> tokens;
   std::function<bool(std::string_view method, std::span<const KeyAccess>)> denies;

@@ -119,15 +119,15 @@ class Backend : public testing::Test {
   }
   AuthBackend::PrincipalDone collect() {
     return [this](const Status& status, const Principal& principal) {
-      answers_.push_back(show(status, principal));
+      results_.push_back(show(status, principal));
     };
   }
   std::string wait(size_t count = 1) {
-    EXPECT_TRUE(answers_.empty()) << "a callback ran before its method returned";
-    while (answers_.size() < count) executor_.turn(true);
+    EXPECT_TRUE(results_.empty()) << "a callback ran before its method returned";
+    while (results_.size() < count) executor_.turn(true);
     std::string all;
-    for (const std::string& answer : std::exchange(answers_, {}))
-      all.append(all.empty() ? "" : " ").append(answer);
+    for (const std::string& result : std::exchange(results_, {}))
+      all.append(all.empty() ? "" : " ").append(result);
     return all;
   }
   std::string login(const std::string& name, const std::string& password = "directory-secret") {
@@ -140,7 +140,7 @@ class Backend : public testing::Test {
   }
   std::string issue(const Principal& principal) {
     backend_->issue_token(principal, [this](const Status& status, const std::string& token) {
-      answers_.push_back(status.ok() ? token : text_of(status));
+      results_.push_back(status.ok() ? token : text_of(status));
     });
     return wait();
   }
@@ -158,7 +158,7 @@ class Backend : public testing::Test {
   AsioExecutor executor_;
   AuthBackendOptions options_{.bcrypt_cost = 4, .plugin_timeout_ns = 60'000'000'000};
   std::unique_ptr<HostAuthBackend> backend_ = HostAuthBackend::make(&executor_, options_);
-  std::vector<std::string> answers_;
+  std::vector<std::string> results_;
 };
 
 TEST_F(Backend, RemembersARefusalIfAskedButNeverAnOutage) {
@@ -192,10 +192,10 @@ TEST_F(Backend, AnIssuerThatWouldDropARecheckFailsTheLogin) {
 
 TEST_F(Backend, HashesAndChecksOffTheLoop) {
   backend_->hash_password("secret",
-                          [this](const Status&, const std::string& hash) { answers_.push_back(hash); });
+                          [this](const Status&, const std::string& hash) { results_.push_back(hash); });
   const std::string hash = wait();
   EXPECT_EQ(hash.substr(0, 7), "$2a$04$");
-  backend_->check_password("secret", hash, [this](const Status& s) { answers_.push_back(text_of(s)); });
+  backend_->check_password("secret", hash, [this](const Status& s) { results_.push_back(text_of(s)); });
   EXPECT_EQ(wait(), "ok");
   EXPECT_FALSE(backend_->verifies_passwords() || backend_->verifies_tokens() || backend_->issues_tokens() ||
                backend_->audits());
@@ -207,14 +207,14 @@ TEST_F(Backend, ACallThatHangsStaysVisibleAfterItsTimeout) {
     options_.plugins.clear();
     add_directory("a");
     const auto age = [&] { return backend_->oldest_call_seconds().at("a"); };
-    for (const char* answered : {"ann", "later", "down", "drop"}) login(answered);
+    for (const char* completed : {"ann", "later", "down", "drop"}) login(completed);
     EXPECT_TRUE(wait_until(Millis(30000), [&] { return age() == 0; }));
     EXPECT_EQ(login(user), "retryable: plugin a: did not answer within 500 ms");
     EXPECT_GT(age(), 0) << user;
   }
 }
 
-TEST_F(Backend, TheFirstAnswerOfAPluginCounts) {
+TEST_F(Backend, TheFirstResultOfAPluginCounts) {
   add_directory("a");
   EXPECT_EQ(login("ann"), "ann@0:team,1,");
   EXPECT_EQ(login("later"), "later@0:team,2,");
@@ -231,7 +231,7 @@ TEST_F(Backend, OnlyNotFoundPassesARequestOn) {
   EXPECT_EQ(verify("other"), "not_found: plugin b: not_found");
 }
 
-TEST_F(Backend, APluginThatAnswersNonsenseLetsNobodyIn) {
+TEST_F(Backend, APluginThatReturnsNonsenseLetsNobodyIn) {
   add_directory("a", {{"issuer", "true"}});
   const std::pair<std::string, std::string> kCases[] = {
       {"empty-name", "answered with a name that is empty or over 1024 bytes"},
@@ -254,7 +254,7 @@ TEST_F(Backend, APluginThatAnswersNonsenseLetsNobodyIn) {
       issue({.name = std::string(20000, 'x')}).starts_with("internal: plugin a: issued a token of over"));
 }
 
-TEST_F(Backend, APluginThatDoesNotAnswerTimesOut) {
+TEST_F(Backend, APluginThatDoesNotRespondTimesOut) {
   options_.plugin_timeout_ns = 20'000'000;
   add_directory("a");
   EXPECT_EQ(login("silent"), "retryable: plugin a: did not answer within 20 ms");
@@ -269,7 +269,7 @@ TEST_F(Backend, NoCallbackRunsAfterStop) {
   backend_->verify_password("ann", "", collect());
   backend_.reset();
   executor_.turn(false);
-  EXPECT_TRUE(answers_.empty());
+  EXPECT_TRUE(results_.empty());
 }
 
 TEST_F(Backend, VerifiesATokenOnceIfItHasAnExpiryTime) {

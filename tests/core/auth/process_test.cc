@@ -49,9 +49,9 @@ class Member {
     if (!google::protobuf::TextFormat::ParseFromString(text, request.get())) throw std::runtime_error(text);
     std::multimap<std::string, std::string> metadata;
     if (!token.empty()) metadata.emplace("token", token);
-    const UnaryCaller::Answer answer = caller_->call(method, *request, metadata);
-    if (!answer.status.ok()) return answer.status.error_message();
-    const auto* login = dynamic_cast<const etcdserverpb::AuthenticateResponse*>(answer.message.get());
+    const UnaryCaller::Answer result = caller_->call(method, *request, metadata);
+    if (!result.status.ok()) return result.status.error_message();
+    const auto* login = dynamic_cast<const etcdserverpb::AuthenticateResponse*>(result.message.get());
     return login != nullptr ? login->token() : "ok";
   }
   std::string login(const std::string& name, const std::string& password = kPassword) {
@@ -75,7 +75,7 @@ class Member {
         {"UserGrantRole", "user: 'ann' role: 'team'"},
         {"AuthEnable", ""}};
     for (const auto& [method, text] : steps)
-      if (const std::string answer = call(method, text); answer != "ok") throw std::runtime_error(answer);
+      if (const std::string result = call(method, text); result != "ok") throw std::runtime_error(result);
   }
 
   void add_directory_plugin(const std::string& options = "") {

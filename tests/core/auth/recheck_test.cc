@@ -110,7 +110,7 @@ TEST_F(Recheck, AnUndecidedWatchLeavesTheOthersOfItsStream) {
   EXPECT_EQ(stream->reply<api::WatchResponse>(arena, 2).events.size(), 1u);
 }
 
-TEST_F(Recheck, TenThousandWatchesCostOneVerificationATokenAndManyShortTurns) {
+TEST_F(Recheck, TenThousandWatchesCostOneVerificationATokenAndManyShortIterations) {
   backend().verdict_seconds = 100;
   std::vector<CallRef> streams;
   for (int i = 0; i < 10'000; ++i) {
@@ -121,10 +121,10 @@ TEST_F(Recheck, TenThousandWatchesCostOneVerificationATokenAndManyShortTurns) {
   backend().verifications = 0;
   rig.time.run_for(101 * kSecond);
   EXPECT_EQ(backend().verifications, 2u);
-  uint64_t checks = 0, in_turn = 0, longest = 0;
+  uint64_t checks = 0, in_iteration = 0, longest = 0;
   change_policy([&](auto, auto) {
-    if (in_turn++ == 0) rig.member(member).machine->post([&] { in_turn = 0; });
-    longest = std::max(longest, in_turn);
+    if (in_iteration++ == 0) rig.member(member).machine->post([&] { in_iteration = 0; });
+    longest = std::max(longest, in_iteration);
     return ++checks == 0;
   });
   EXPECT_EQ(checks, 10'000u);

@@ -78,7 +78,7 @@ TEST_F(RootSetup, OneFounderWithThePasswordIsEnough) {
   expect_closed();
 }
 
-TEST_F(RootSetup, AnExistingClusterStaysOpenAndSaysSo) {
+TEST_F(RootSetup, AnExistingClusterStaysOpenAndLogsIt) {
   start();
   EXPECT_FALSE(reports_unused_password(1));
   give_password(1);

@@ -154,7 +154,7 @@ class Continuous : public testing::Test {
     return keys_in_file(output_);
   }
 
-  // Waits until the last change file of a timeline says that it has a snapshot and this revision.
+  // Waits until the last change file of a timeline records that it has a snapshot and this revision.
   bool is_stored(int64_t revision, uint64_t timeline = 1) const {
     return wait_until(kWait, [&] {
       const std::vector<archive::Timeline> all = archive_.timelines();
@@ -166,7 +166,7 @@ class Continuous : public testing::Test {
   std::string page(const std::string& path) const {
     return run({{find_program("curl"), "-s", "--noproxy", "*", metrics_ + path}}).out;
   }
-  // -1: the agent does not answer.
+  // -1: the agent does not respond.
   double metric(const std::string& name) const {
     const std::string text = page("/metrics"), line = "\nquorate_backup_" + name + " ";
     return has(text, line) ? std::stod(text.substr(text.find(line) + line.size())) : -1;

@@ -257,7 +257,7 @@ TEST_F(Continuous, TheAgeGrowsWhileUsersCannotBeSavedAlsoAcrossARestart) {
   EXPECT_TRUE(restore().code == 0 && has(read_text(output_), "annabel"));
 }
 
-TEST_F(Continuous, ALostOrDamagedChangeFileIsMendedByASnapshot) {
+TEST_F(Continuous, ALostOrDamagedChangeFileIsRepairedByASnapshot) {
   ASSERT_NO_FATAL_FAILURE(start_source());
   const auto running = agent({"--metrics-addr=" + metrics_});
   for (const bool is_lost : {true, false}) {

@@ -53,9 +53,9 @@ template <class Response = api::PutResponse>
 Response call(UnaryCaller& caller, const std::string& method, const std::string& request_text) {
   const auto request = caller.request_of(method);
   EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(request_text, request.get())) << request_text;
-  const auto answer = caller.call(method, *request);
-  EXPECT_TRUE(answer.status.ok()) << method << ": " << answer.status.error_message();
-  const auto* response = dynamic_cast<const Response*>(answer.message.get());
+  const auto result = caller.call(method, *request);
+  EXPECT_TRUE(result.status.ok()) << method << ": " << result.status.error_message();
+  const auto* response = dynamic_cast<const Response*>(result.message.get());
   return response != nullptr ? *response : Response();
 }
 
@@ -627,7 +627,7 @@ TEST_F(Backup, ClientsThatStallOrLeaveHoldNothingUp) {
   EXPECT_EQ(ours.stop(), 0) << ours.log();
 }
 
-// The answers are those of etcd 3.7.1, for which 3.4 is no valid target either.
+// The responses are those of etcd 3.7.1, for which 3.4 is no valid target either.
 TEST(Downgrade, EveryTargetIsUnsupported) {
   Server server(etcd_371().binary.empty() ? quorate() : etcd_371());
   ASSERT_TRUE(server.start()) << server.log();

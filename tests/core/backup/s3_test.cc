@@ -44,7 +44,7 @@ class S3 : public testing::Test {
     for (size_t i = 0; i < bytes.size(); i += 50) bytes[i] = static_cast<char>(random());
     return bytes;
   }
-  // What `backup list` says with only these variables.
+  // What `backup list` prints with only these variables.
   std::string list_with(const std::string& variables, const std::string& flag = "--bursts=1") {
     return test::run({split(test::find_program("env") + " -i AWS_REGION=eu-west-1 " + variables +
                                 " " QUORATE_BINARY_DIR
@@ -63,7 +63,7 @@ class S3 : public testing::Test {
   std::unique_ptr<Store> store_;
 };
 
-#define EXPECT_SAYS(text, part) EXPECT_PRED_FORMAT2(testing::IsSubstring, part, text)
+#define EXPECT_CONTAINS(text, part) EXPECT_PRED_FORMAT2(testing::IsSubstring, part, text)
 
 TEST_F(S3, AListingHasSeveralPages) {
   start("none");
@@ -99,12 +99,13 @@ TEST_F(S3, ACompletionMayBeSlowOrLoseItsResponse) {
 TEST_F(S3, RefusalsNameTheirCure) {
   start("no-path-style");
   const std::string file = "AWS_SHARED_CREDENTIALS_FILE=" + options_.credentials_file;
-  EXPECT_SAYS(list_with(file), "--s3-addressing=virtual");
-  EXPECT_SAYS(list_with(file, "--s3-addressing=virtual"), "nothing to restore");
-  EXPECT_SAYS(list_with(file, "--s3-region=us-east-2"), "--s3-region to \"eu-west-1\"");
-  EXPECT_SAYS(list_with(file + " AWS_PROFILE=other"), "of [other]");
-  EXPECT_SAYS(list_with("AWS_ACCESS_KEY_ID=tester AWS_SECRET_ACCESS_KEY=x"), "check the key and the secret");
-  EXPECT_SAYS(list_with("HOME=" + folder_.path()), "no credentials");
+  EXPECT_CONTAINS(list_with(file), "--s3-addressing=virtual");
+  EXPECT_CONTAINS(list_with(file, "--s3-addressing=virtual"), "nothing to restore");
+  EXPECT_CONTAINS(list_with(file, "--s3-region=us-east-2"), "--s3-region to \"eu-west-1\"");
+  EXPECT_CONTAINS(list_with(file + " AWS_PROFILE=other"), "of [other]");
+  EXPECT_CONTAINS(list_with("AWS_ACCESS_KEY_ID=tester AWS_SECRET_ACCESS_KEY=x"),
+                  "check the key and the secret");
+  EXPECT_CONTAINS(list_with("HOME=" + folder_.path()), "no credentials");
 }
 
 TEST_F(S3, AnArchivedSnapshotStopsOnlyTheRestoresThatNeedIt) {
@@ -135,7 +136,7 @@ TEST_F(S3, AnArchivedSnapshotStopsOnlyTheRestoresThatNeedIt) {
   for (const auto& [command, code] : {std::pair(restore + " --revision=2", 1), {restore, 0}, {"list", 0}}) {
     const test::Ended ended = test::run({split(join({program, command, from}, ""), ' ')});
     EXPECT_EQ(ended.code, code) << command << ended.err;
-    EXPECT_SAYS(ended.err, "InvalidObjectState");
+    EXPECT_CONTAINS(ended.err, "InvalidObjectState");
   }
 }
 
@@ -145,12 +146,12 @@ TEST_F(S3, APodsTokenGivesCredentialsThatAreRenewed) {
   const std::string role = "AWS_ROLE_ARN=a:b/c AWS_WEB_IDENTITY_TOKEN_FILE=" + token +
                            " AWS_ENDPOINT_URL_STS=" + options_.endpoint + "/sts";
   test::write_text(token, "jwt\n");
-  EXPECT_SAYS(list_with(role), "nothing to restore");
-  EXPECT_SAYS(list_with("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=" + token +
-                        " AWS_CONTAINER_CREDENTIALS_FULL_URI=" + options_.endpoint + "/pod"),
-              "nothing to restore");
+  EXPECT_CONTAINS(list_with(role), "nothing to restore");
+  EXPECT_CONTAINS(list_with("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=" + token +
+                            " AWS_CONTAINER_CREDENTIALS_FULL_URI=" + options_.endpoint + "/pod"),
+                  "nothing to restore");
   test::write_text(token, "other");
-  EXPECT_SAYS(list_with(role), "InvalidIdentityToken");
+  EXPECT_CONTAINS(list_with(role), "InvalidIdentityToken");
 }
 
 }  // namespace

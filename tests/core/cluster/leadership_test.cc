@@ -1,4 +1,4 @@
-// Who leads, and what a member without a leader says.
+// Who leads, and what a member without a leader reports.
 #include <sstream>
 
 #include "core/cluster/rig_test.h"
@@ -96,7 +96,7 @@ TEST_F(Leadership, APreferredMemberThatReachesOnlyTheLeaderWaits) {
   EXPECT_TRUE(leads_within(0, 60));
 }
 
-TEST_F(Leadership, AMemberWithoutALeaderSaysSo) {
+TEST_F(Leadership, AMemberWithoutALeaderReportsIt) {
   start_all();
   const size_t old = rig.leader(), other = (old + 1) % 3;
   const auto stream = rig.client().open(rig.member(old).client_url, "/etcdserverpb.Watch/Watch");
@@ -125,7 +125,7 @@ TEST_F(Leadership, AMemberWithoutALeaderSaysSo) {
   EXPECT_EQ(logged(old, "this member became the leader"), 2u);
 }
 
-TEST_F(Leadership, PartitionedMembersSaySoAsSoonAsTheirStatusDoes) {
+TEST_F(Leadership, PartitionedMembersReportItAsSoonAsTheirStatusDoes) {
   start_all();
   for (const char* from : {"n0", "n1", "n2"}) {
     for (const char* to : {"n0", "n1", "n2"}) rig.net.block(from, to);

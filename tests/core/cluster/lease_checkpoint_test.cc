@@ -120,7 +120,7 @@ TEST_F(LeaseCheckpoints, ARenewalOutlastsItsLeaderEvenOneWithoutTheGate) {
   EXPECT_GE(lifetime(kSecond, [] {}), 30);
 }
 
-TEST_F(LeaseCheckpoints, ARenewalIsNotAnsweredBeforeItsResetIsCommitted) {
+TEST_F(LeaseCheckpoints, ARenewalGetsNoResponseBeforeItsResetIsCommitted) {
   start_all();
   grant(30);
   ASSERT_TRUE(runs_until([&] { return server(0).state().lessor.checkpoint(kId).has_value(); }));

@@ -220,16 +220,16 @@ TEST_P(LockHolder, ARetryThatGivesUpRemovesTheKeyThatAKilledMemberLeft) {
 }
 
 TEST_P(LockHolder, AHolderThatAsksAnotherMemberAndGivesUpKeepsItsKey) {
-  bool was_answered = false;
-  for (uint64_t wait_ns = 0; !was_answered && wait_ns < kSecond; wait_ns += 100'000) {
+  bool has_response = false;
+  for (uint64_t wait_ns = 0; !has_response && wait_ns < kSecond; wait_ns += 100'000) {
     const CallRef again = send(follower, 1);
     rig.time.run_for(wait_ns);
-    was_answered = again->ok();
+    has_response = again->ok();
     again->cancel();
     rig.time.run_for(kSecond / 5);
     ASSERT_TRUE(exists("m/1")) << "cancelled after " << wait_ns << " ns";
   }
-  EXPECT_TRUE(was_answered);
+  EXPECT_TRUE(has_response);
 }
 
 INSTANTIATE_TEST_SUITE_P(Cluster, LockHolder, testing::Bool(),

@@ -1,4 +1,4 @@
-// What operators and clients are told when a cluster is misconfigured or a member is damaged.
+// What operators and clients see when a cluster is misconfigured or a member is damaged.
 #include "core/cluster/rig_test.h"
 #include "support/log_texts.h"
 
@@ -21,7 +21,7 @@ TEST_F(MisconfigurationTest, DifferentTokensAreNamedAsACauseOfTheMismatch) {
     EXPECT_TRUE(logged(text)) << text << "\n" << rig.logs();
 }
 
-TEST_F(MisconfigurationTest, AMemberThatRanAloneWarnsThatInitialClusterIsIgnored) {
+TEST_F(MisconfigurationTest, AFormerSingleMemberWarnsThatInitialClusterIsIgnored) {
   auto& flag = rig.member(0).options.initial_cluster;
   const auto three = flag;
   flag.resize(1);

@@ -92,9 +92,9 @@ TEST_F(ProxiedStreams, OneThatWaitsForItsClientSurvivesAStalledDisk) {
   rig.member(sick_).disk.slow_sync_ns = 1300 * kMs;
   write_until_it_proxies();
   rig.net.direction(rig.member(sick_).name, "slow").bytes_per_second = 1'300'000;
-  plugin::TransportLimits patient = ClusterRig::peer_limits();
-  patient.keepalive_interval_ns = patient.keepalive_timeout_ns = 60 * kSecond;
-  open_stream(rig.add_client("slow", patient, plugin::ListenerRole::kClient));
+  plugin::TransportLimits long_timeouts = ClusterRig::peer_limits();
+  long_timeouts.keepalive_interval_ns = long_timeouts.keepalive_timeout_ns = 60 * kSecond;
+  open_stream(rig.add_client("slow", long_timeouts, plugin::ListenerRole::kClient));
   rig.time.run_for(4 * kSecond);
   rig.net.block(rig.member(sick_).name, "slow");
   rig.time.run_for(kSecond);

@@ -187,7 +187,7 @@ TEST_F(SickMember, IdleMembersOnPausedStorageAreNotTakenForHealthy) {
   for (size_t i = 0; i < 3; ++i) EXPECT_EQ(server(i).storage().raft->term(), term) << rig.logs();
 }
 
-TEST_F(SickMember, ALeaderThatIsSlowMostOfTheTimeStepsAside) {
+TEST_F(SickMember, ALeaderThatIsSlowMostOfTheTimeStepsDown) {
   rig.member(leader).disk.slow_sync_ns = 7 * kSecond / 10;
   write_for(4 * kSecond);
   EXPECT_EQ(rig.leader(), leader);

@@ -135,7 +135,7 @@ TEST_F(Queues, ACancelledWaiterLetsTheNextProceed) {
   EXPECT_EQ(run(), "b");
 }
 
-TEST_F(Queues, ANewcomerWithAPausedStreamDoesNotWaitForAFrozenCrowd) {
+TEST_F(Queues, ANewcomerWithAPausedStreamDoesNotWaitForManyFrozenClients) {
   for (int i = 0; i < 36; ++i) ask(connect(100 * kK), '.', 100 * kK);
   loop_.advance(kSecond);
   ask(connect(100 * kK), 'n', 100 * kK);

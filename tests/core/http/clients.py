@@ -182,13 +182,13 @@ class Flags(unittest.TestCase):
 
 
 class Memory(MemberTest):
-    """Each crowd would hold 200 MiB or more if the server took all it sends or asks for."""
+    """Each group of clients would hold 200 MiB or more if the server took all it sends or asks for."""
     BOUND = 32 * MIB
     # Each of up to four I/O threads has a budget of at least 2.5 MiB, and reads one whole request beyond it.
     UPLOAD_BOUND = BOUND + 4 * 5 * MIB
     FLAGS = [f"--memory-bytes={1024 * MIB}"]  # the budgets grow with the memory
 
-    def crowd(self, count, data):
+    def open_clients(self, count, data):
         """Connects `count` clients, which send as much of `data` as the server takes and read nothing."""
         unsent = {}
         for _ in range(count):
@@ -209,7 +209,7 @@ class Memory(MemberTest):
 
     def assert_bounded(self, name, count, data, bound=BOUND):
         before = self.member.resident_bytes()
-        growth = self.crowd(count, data) - before
+        growth = self.open_clients(count, data) - before
         print(f"{name}: {count} clients, {growth / MIB:.1f} MiB")
         self.assertLess(growth, bound)
 
@@ -244,7 +244,7 @@ class Memory(MemberTest):
 
     def test_unread_events_are_shared(self):
         before = self.member.resident_bytes()
-        self.crowd(200, self.request("watch", create_request={"key": b64(b"k")}))
+        self.open_clients(200, self.request("watch", create_request={"key": b64(b"k")}))
         watcher = http.client.HTTPConnection("127.0.0.1", self.member.port, timeout=60)
         self.addCleanup(watcher.close)
         watcher.request("POST", "/v3/watch", json.dumps({"create_request": {"key": b64(b"k")}}))

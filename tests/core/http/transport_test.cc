@@ -24,7 +24,7 @@ TEST(Http1, MatchesMethodsButNotTheOtherTransports) {
   EXPECT_EQ(match("GET /", "h2"), Match::kNo);
 }
 
-TEST(Http1, PipelinedRequestsAreAnsweredInOrderHoweverTheyAreSplit) {
+TEST(Http1, PipelinedRequestsAreServedInOrderHoweverTheyAreSplit) {
   const std::string input = post("/echo", "first") + "\r\n" + post_head("/echo", kChunked) + chunk("sec") +
                             "3;ext=1\r\nond\r\n0\r\nTrailer: x\r\n\r\n" + post_head("/echo", kChunked) +
                             chunk("") + post("/nothing", "skipped") + get("http://h/echo");

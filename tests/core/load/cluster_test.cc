@@ -195,7 +195,7 @@ TEST_F(Load, CountsAProxiedCallAndALockOnce) {
   EXPECT_EQ(of("mallory").calls, 2u);
 }
 
-TEST_F(Load, IsForRootAndSaysWhichMemberIsMissing) {
+TEST_F(Load, IsForRootAndReportsWhichMemberIsMissing) {
   EXPECT_EQ(as(bob, Id::kInspectLoad, api::LoadRequest()), kDenied);
   EXPECT_EQ(as("", Id::kInspectLoad, api::LoadRequest()), kAnonymous);
   EXPECT_TRUE(has(as(root, Id::kInspectLoad, api::LoadRequest{.limit = 101}), "at most 100"));
@@ -400,7 +400,7 @@ TEST_F(Load, AMemberStopsWhileCallsWait) {
       wait([&] { return std::ranges::all_of(calls, [](const CallRef& call) { return call->ended; }); }));
 }
 
-TEST_F(Load, WhatEnforcesNothingWithoutAuthenticationSaysSo) {
+TEST_F(Load, WhatEnforcesNothingWithoutAuthenticationReportsIt) {
   rig.member(member).auth->denies = [](std::string_view, std::span<const KeyAccess>) { return false; };
   limit({.reads = 1});
   rig.time.run_for(kSecond);

@@ -24,14 +24,14 @@ class Growth : public testing::Test {
   void compact() {
     apply([&](mvcc::Apply& apply) { rig_.store->compact(apply, apply.revision()); });
   }
-  // The count, and how many turns of the loop it took.
+  // The count, and how many iterations of the loop it took.
   std::pair<int64_t, int> count(const std::string& begin, const std::string& end, int64_t revision) {
     std::optional<int64_t> keys;
     rig_.store->range({.interval = api::Interval::of(begin, end), .revision = revision, .limit = 10},
                       [&](const mvcc::RangeResult& result) { keys = result.count; });
-    int turns = 0;
-    while (!keys && rig_.executor.step()) ++turns;
-    return {keys.value_or(-1), turns};
+    int iterations = 0;
+    while (!keys && rig_.executor.step()) ++iterations;
+    return {keys.value_or(-1), iterations};
   }
   // Overwrites `per_ms` keys each millisecond, and returns whether a compaction of 2,000 records ends in 1 s.
   bool compaction_ends_beside(int per_ms) {
@@ -60,14 +60,14 @@ TEST_F(Growth, APageDoesNotCountTheRestOfItsListAgain) {
   put(0, kKeys, 20, "", "+");
   rig_.settle();
   for (const std::string& end : {std::string("l"), std::string(1, '\0')}) {
-    const auto [first_keys, first_turns] = count(key(0), end, revision);
+    const auto [first_keys, first_iterations] = count(key(0), end, revision);
     EXPECT_EQ(first_keys, kKeys);
-    EXPECT_GT(first_turns, 1);
+    EXPECT_GT(first_iterations, 1);
     // Two lists take turns.
     for (const int first : {10, 10, 5000, 0, 5010, 20}) {
-      const auto [keys, turns] = count(key(first), end, revision);
+      const auto [keys, iterations] = count(key(first), end, revision);
       EXPECT_EQ(keys, kKeys - first);
-      EXPECT_EQ(turns, first == 0 ? first_turns : 0) << first;
+      EXPECT_EQ(iterations, first == 0 ? first_iterations : 0) << first;
     }
   }
   EXPECT_EQ(count(key(200'000), "l", revision).first, 100'000);
@@ -154,7 +154,7 @@ TEST_F(Growth, TheCacheGrowsForLiveRecordsOnly) {
   EXPECT_LE(rig_.store->cache_bytes(), kMiB);
 }
 
-TEST_F(Growth, ARangeTakesNoTurnsForDeletedKeys) {
+TEST_F(Growth, ARangeTakesNoIterationsForDeletedKeys) {
   constexpr int kDeleted = 100'000;
   ASSERT_TRUE(rig_.open().ok());
   put(0, kDeleted + 5);

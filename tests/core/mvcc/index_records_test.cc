@@ -256,7 +256,7 @@ TEST(Progress, IsLoggedEveryTenSecondsOfLongWork) {
   EXPECT_PRED_FORMAT2(testing::IsSubstring, R"("records":20,"done":"50%","seconds":20)", log->lines()[1]);
 }
 
-TEST(RevisionSet, AnswersLikeASetInAFewBytesEach) {
+TEST(RevisionSet, BehavesLikeASetInAFewBytesEach) {
   std::mt19937_64 random(1);
   mvcc::RevisionSet set;
   std::set<Revision> all;

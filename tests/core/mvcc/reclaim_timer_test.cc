@@ -17,7 +17,7 @@ class ReclaimTimerTest : public testing::Test {
     rig_.settle();
     rig_.disk->reclaim_calls.clear();
   }
-  // Returns the live bytes that the engine was told of meanwhile.
+  // Returns the live bytes that the engine was notified of meanwhile.
   std::vector<uint64_t> run(uint64_t ns) {
     constexpr uint64_t kTick = ReclaimTimer::kIntervalNs / 10;
     for (uint64_t passed = 0; passed < ns; passed += kTick) rig_.executor.advance(kTick);

@@ -1,4 +1,4 @@
-// Reads that worker threads carry out: the parts of long responses, and the parallel hash.
+// Reads that worker threads run: the parts of long responses, and the parallel hash.
 #include <gtest/gtest.h>
 
 #include "base/buggify.h"

@@ -27,17 +27,17 @@ class ListPace : public testing::TestWithParam<std::string> {
     rig_.executor.run_until_idle();
     return call;
   }
-  // The client takes all that is queued once in each turn.
-  int turns_of_a_list() {
+  // The client takes all that is queued once in each round.
+  int rounds_of_a_list() {
     const plugin::Ref<ClientCall> call = list();
-    int turns = 1;
-    for (; !call->ended && turns < 1000; ++turns) {
+    int rounds = 1;
+    for (; !call->ended && rounds < 1000; ++rounds) {
       call->read_on();
       call->stop_reading();
       rig_.executor.run_until_idle();
     }
     EXPECT_TRUE(call->ok()) << call->text;
-    return turns;
+    return rounds;
   }
 
   plugin::Ref<FakeConnection> connection_ = plugin::make<FakeConnection>();
@@ -47,13 +47,13 @@ INSTANTIATE_TEST_SUITE_P(, ListPace, testing::Values("Range", "RangeStream"),
                          [](const auto& method) { return method.param; });
 
 TEST_P(ListPace, OnlyAConnectionThatHasReadMuchGetsLargeParts) {
-  EXPECT_GT(turns_of_a_list(), 20);
+  EXPECT_GT(rounds_of_a_list(), 20);
   const plugin::Ref<ClientCall> unread = list();
   EXPECT_LT(unread->queued, kMiB / 2);
   unread->cancel();
 
   connection_->account().on_sent(9 * kMiB);
-  EXPECT_LT(turns_of_a_list(), 15);
+  EXPECT_LT(rounds_of_a_list(), 15);
   const plugin::Ref<ClientCall> stalled = list();
   EXPECT_LT(stalled->queued, kMiB + kMiB / 4);
   stalled->cancel();

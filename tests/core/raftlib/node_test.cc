@@ -94,7 +94,7 @@ TEST(RaftLibrary, IsSafeUnderFaultsAndConvergesAfterThem) {
   EXPECT_GT(nodes, 4 * kSeeds);
 }
 
-TEST(RaftLibrary, RefusedProposalsSayWhy) {
+TEST(RaftLibrary, RefusedProposalsReportWhy) {
   Cluster cluster(1, {7});
   EXPECT_EQ(cluster.node(7).propose("x").error, Error::kNotLeader);
   EXPECT_FALSE(cluster.node(7).read_index(1));

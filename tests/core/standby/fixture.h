@@ -28,10 +28,10 @@ class SourceProxy {
 
   int losses = INT_MAX;          // how often that key is still dropped
   int wrong_hashes = 0;          // so many are altered
-  uint64_t hash_ns = 0;          // for so long after a HashKV, its member answers only health checks
+  uint64_t hash_ns = 0;          // for so long after a HashKV, its member serves only health checks
   bool needs_fragments = false;  // a watch without them ends at its first events, as too large
   bool ends_watches = false;
-  uint32_t recorded_hash = 0;  // not 0: the answer to HashKV
+  uint32_t recorded_hash = 0;  // not 0: the response to HashKV
 
   std::vector<size_t> hashed;  // the members that were asked
   std::vector<bool> watches;   // whether each asked for fragments

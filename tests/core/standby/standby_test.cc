@@ -36,7 +36,7 @@ TEST_F(Standby, CopiesRevisionsLeasesCompactionAndUsers) {
   EXPECT_EQ(replica(kStandby).state().required_protocol(), peer::kStandbyVersion);
 }
 
-TEST_F(Standby, ForwardsWritesAndAnswersWithItsOwnHeader) {
+TEST_F(Standby, ForwardsWritesAndRespondsWithItsOwnHeader) {
   enable_auth();
   start_standby();
   const size_t member = follower(kStandby);
@@ -155,7 +155,7 @@ TEST_F(Standby, PromotionRefusesOtherClientsAndDryRunChangesNothing) {
   EXPECT_TRUE(has(error, "corrupt cluster"));
 }
 
-TEST_F(Standby, MemberThatMissedThePromotionDoesNotAnswerFromTheSource) {
+TEST_F(Standby, MemberThatMissedThePromotionDoesNotRespondFromTheSource) {
   start_standby();
   const int64_t lease = grant(kStandby, 100);
   const size_t first = leader(kStandby), stale = follower(kStandby);

@@ -283,7 +283,7 @@ void expect_success(const std::string& script, const std::string& test) {
   EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
 }
 
-// etcd 3.5 answers some v2 requests differently.
+// etcd 3.5 responds to some v2 requests differently.
 void expect_as_etcd_34(const std::string& test) {
   const std::string etcd = find_program("etcd");
   if (etcd.empty() || run({{etcd, "--version"}}).out.find("etcd Version: 3.4.") == std::string::npos)

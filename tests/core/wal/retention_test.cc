@@ -32,7 +32,7 @@ class Retention : public testing::Test {
   // Reads the range piece by piece, and expects what write() wrote.
   Status read(uint64_t term, uint64_t first, uint64_t last) {
     while (first <= last) {
-      Status status(Code::kInternal, "no answer");
+      Status status(Code::kInternal, "no result");
       ReadResult result;
       m.wal->read({Index(first), Index(last), Term(term)}, cursor, 5000, [&](const Status& s, ReadResult r) {
         status = s;

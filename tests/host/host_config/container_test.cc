@@ -218,7 +218,7 @@ TEST_F(Container, AMemberWaitsForItsNameAndThenServes) {
   EXPECT_TRUE(process.wait_for(kReady)) << process.err();
 }
 
-TEST_F(Container, TheBinaryAloneSaysWhatIsMissing) {
+TEST_F(Container, TheBinaryAloneReportsWhatIsMissing) {
   install({});
   NodeRun process = installed({}, false);
   EXPECT_EQ(process.wait(), 1);

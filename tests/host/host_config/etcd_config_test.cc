@@ -94,7 +94,7 @@ TEST(EtcdYaml, TheLastOfRepeatedKeysWinsAndCaseIsIgnored) {
   EXPECT_EQ(capital.error + capital.warnings, "");
   EXPECT_EQ(capital.config.node.name, "node1");
   EXPECT_TRUE(capital.config.reuse_port);
-  // As etcd 3.7.1 answered.
+  // As etcd 3.7.1 responded.
   EXPECT_EQ(from_yaml("name: a\nName: b\n").config.node.name, "a");
   EXPECT_EQ(from_yaml("name: a\n<<: {name: b}\n").config.node.name, "b");
 }

@@ -1,4 +1,4 @@
-# Plugins with a planted fault, which quorate-plugin-check must find.
+# Plugins with a deliberate fault, which quorate-plugin-check must find.
 set(folder ${CMAKE_CURRENT_BINARY_DIR}/plugins)
 add_library(broken_engine OBJECT broken/engine.cc)
 target_link_libraries(broken_engine PRIVATE quorate_sdk)

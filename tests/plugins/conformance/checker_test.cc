@@ -171,7 +171,7 @@ TEST(Checker, CutsThePowerAndFillsTheDiskUnderOwnIo) {
                   "a write was lost");
 }
 
-TEST(Checker, WithoutRootTheLastLineSaysWhatIsUnproven) {
+TEST(Checker, WithoutRootTheLastLineReportsWhatIsUnproven) {
   std::vector<std::string> command = {std::string(QUORATE_BINARY_DIR) + "/bin/quorate-plugin-check",
                                       "storage", broken("storage-direct"), "fault=loses",
                                       "--only=reopen,power-cuts"};

@@ -91,7 +91,7 @@ TEST(PlantedFaults, InAnAuthPlugin) {
                 {"shares-its-verdict", "concurrency", "right and wrong tokens"}});
 }
 
-TEST(PlantedFaults, AFailureSaysHowToRepeatIt) {
+TEST(PlantedFaults, AFailureShowsHowToRepeatIt) {
   expect_broken(
       {"transport", broken("transport-planted"), "fault=cancel-calls-back", "--only=sequences", "--seed=7"},
       "sequences",

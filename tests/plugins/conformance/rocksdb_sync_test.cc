@@ -1,4 +1,4 @@
-// What storage-rocksdb promises while RocksDB is flushing by itself.
+// What storage-rocksdb guarantees while RocksDB is flushing by itself.
 #include <future>
 #include <random>
 #include <thread>

@@ -112,7 +112,7 @@ class Mutant final : public Counted<Channel>,
     if (fault == "throws-in-verifiers" && text_of(name) == "huge") throw_bad_alloc();
     throw_if(fault == "throws-in-verifiers" && text_of(name) != "ann");
     const std::lock_guard lock(mutex_);
-    if (fault == "never-completes") return unanswered_.push_back(Ref<Completion>::share(completion));
+    if (fault == "never-completes") return uncompleted_.push_back(Ref<Completion>::share(completion));
     if (fault == "drops-logins") return;
     throw_if(fault == "throws-with-a-lock");
     if (fault == "quotes-the-password") return completion->reject(Status(Code::kInvalid, text_of(password)));
@@ -163,7 +163,7 @@ class Mutant final : public Counted<Channel>,
  private:
   std::mutex mutex_;
   bool has_logged_in_ = false;
-  std::vector<Ref<Completion>> unanswered_;
+  std::vector<Ref<Completion>> uncompleted_;
 };
 
 Status create(HostServices* /*host*/, View<Option> options, Object** out) noexcept {

@@ -120,7 +120,7 @@ class ChannelTest : public NetTest {
     return listen(listener);
   }
 
-  // Runs blocking client code on a thread while the loop turns.
+  // Runs blocking client code on a thread while the loop runs.
   template <typename F>
   auto beside_loop(F body) {
     auto result = std::async(std::launch::async, body);
@@ -147,13 +147,13 @@ class ChannelTest : public NetTest {
     dial.server_name = "127.0.0.1";
     return dial;
   }
-  // Why dialling fails; empty: the other side has answered.
+  // Why dialling fails; empty: the other side has responded.
   std::string dial_error(const DialOptions& options) {
     const auto error = std::make_shared<std::string>();
-    bool is_answered = false;
+    bool has_response = false;
     plugin::ClientSession* session = nullptr;
     echo.on_data = [&](EchoSession* s, ByteView bytes) {
-      if (s == session) is_answered = true;
+      if (s == session) has_response = true;
       if (s != session) s->send(text_of(bytes));
       return Status();
     };
@@ -164,11 +164,11 @@ class ChannelTest : public NetTest {
           session = made;
         },
         [error](const Status& s) { *error = s.text(); });
-    EXPECT_TRUE(until([&] { return is_answered || !error->empty(); }));
+    EXPECT_TRUE(until([&] { return has_response || !error->empty(); }));
     echo.on_data = nullptr;
     echo.echoes = true;
     std::string result = *error;
-    if (is_answered) {
+    if (has_response) {
       static_cast<EchoSession*>(session)->connection->close(plugin::CloseMode::kAbort);
       loop.turn(false);
     }
@@ -420,11 +420,12 @@ TEST_F(ChannelTest, TheSearchForAnIssuerIsBounded) {
   EXPECT_TRUE(logs("more than 100 possible issuers"));
 }
 
-TEST_F(ChannelTest, ClientsAreToldTheAuthorities) {
+TEST_F(ChannelTest, ClientsAreSentTheAuthorities) {
   const auto client = connect(serve(mutual()), presenting(alice));
-  const STACK_OF(X509_NAME)* told = SSL_get0_peer_CA_list(client->ssl());
-  ASSERT_EQ(sk_X509_NAME_num(told), 1);
-  EXPECT_EQ(X509_NAME_cmp(sk_X509_NAME_value(told, 0), X509_get_subject_name(ca.certificate.get())), 0);
+  const STACK_OF(X509_NAME)* authorities = SSL_get0_peer_CA_list(client->ssl());
+  ASSERT_EQ(sk_X509_NAME_num(authorities), 1);
+  EXPECT_EQ(X509_NAME_cmp(sk_X509_NAME_value(authorities, 0), X509_get_subject_name(ca.certificate.get())),
+            0);
 }
 
 TEST_F(ChannelTest, ADamagedBlockIsSkippedAtTheStartButMustNotAppearInAReload) {

@@ -72,7 +72,7 @@ std::string put(const std::shared_ptr<grpc::Channel>& channel, const std::string
   return status.ok() ? "" : "failed: " + status.error_message();
 }
 
-// Empty: absent, or no answer.
+// Empty: absent, or no response.
 std::string get(const std::shared_ptr<grpc::Channel>& channel, const std::string& key) {
   grpc::ClientContext context;
   context.set_deadline(std::chrono::system_clock::now() + kWait);

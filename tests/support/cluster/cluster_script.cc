@@ -20,7 +20,7 @@ class Runner {
     for (size_t i = 0; i < cluster.size(); ++i) {
       const std::string n = std::to_string(i + 1);
       const auto status = cluster.status(i, Millis(10000));
-      if (!status) throw std::runtime_error("member " + n + " does not answer");
+      if (!status) throw std::runtime_error("member " + n + " does not respond");
       variables_.emplace_back("$ID" + n, api::to_hex(status->header().member_id()));
       variables_.emplace_back("$PEER" + n, cluster[i].peer_url());
       name(status->header().member_id(), "ID" + n);
@@ -67,8 +67,8 @@ class Runner {
     name(std::stoull(id, nullptr, 16), as);
   }
 
-  // Lines in order of their text: members come by id, which nobody chooses, and answers of `endpoint` as they
-  // arrive.
+  // Lines in order of their text: members come by id, which nobody chooses, and responses of `endpoint` as
+  // they arrive.
   std::string show(const Ended& ended, bool status) const {
     std::vector<std::string> lines;
     for (std::string& line : split_lines(named(ended.out))) {

@@ -13,7 +13,7 @@ namespace quorate::test {
 
 inline constexpr char kHttp[] = "transport-http";
 
-// Routes: /v3/; /echo answers "METHOD body"; /later leaves the exchange in `waiting`.
+// Routes: /v3/; /echo responds with "METHOD body"; /later leaves the exchange in `waiting`.
 class HttpRig {
  public:
   ManualExecutor workers;

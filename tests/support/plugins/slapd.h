@@ -66,7 +66,7 @@ class Slapd {
       throw std::runtime_error("slapd does not start:\n" + process_->err());
   }
   void stop() { process_->kill(); }
-  // The kernel goes on accepting connections, and nothing answers them.
+  // The kernel goes on accepting connections, and nothing serves them.
   // On a busy machine, threads go on for a while after the signal, so this waits until all have stopped.
   void freeze() {
     process_->signal(SIGSTOP);
@@ -84,7 +84,7 @@ class Slapd {
     modify("dn: uid=" + uid + ",ou=people,dc=test\nchangetype: delete\n");
   }
 
-  // How often the log has this text. slapd logs a connection or request before it answers.
+  // How often the log has this text. slapd logs a connection or request before it responds.
   size_t count(const std::string& text) const {
     const std::string log = process_->err();
     size_t found = 0;

@@ -61,7 +61,7 @@ class TlsClient {
 
   bool write(const std::string& bytes);
   std::string read(size_t size);  // fewer: the connection has ended
-  // Sends a transport's preface. True: the server answers it.
+  // Sends a transport's preface. True: the server responds to it.
   bool is_served(const std::string& preface);
   std::string server_common_name() const;
   const std::string& error() const { return error_; }  // OpenSSL's first

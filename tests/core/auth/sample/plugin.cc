@@ -63,12 +63,12 @@ class Directory final : public Counted<Object>,
   void verify_password(ByteView name, ByteView password, Completion* completion) noexcept override {
     if (text_of(password) != "directory-secret")
       return completion->reject(Status(Code::kInvalid, "wrong password"));
-    answer(text_of(name), completion);
+    respond(text_of(name), completion);
   }
 
   void verify_token(ByteView token, Completion* completion) noexcept override {
     if (!text_of(token).starts_with("dir:")) return completion->reject(Status(Code::kNotFound));
-    answer(text_of(token).substr(4), completion);
+    respond(text_of(token).substr(4), completion);
   }
 
   void issue_token(const PrincipalInfo& principal, TokenCompletion* completion) noexcept override {
@@ -87,10 +87,10 @@ class Directory final : public Counted<Object>,
   bool issues = false;
 
  private:
-  // The second group counts the answers, which shows whether the host has asked again.
+  // The second group counts the results, which shows whether the host has asked again.
   template <typename Take>
   void describe(const std::string& name, Take take) {
-    const std::string count = std::to_string(++answers_), huge(kMaxNameBytes + 1, 'x');
+    const std::string count = std::to_string(++responses_), huge(kMaxNameBytes + 1, 'x');
     std::vector<ByteView> groups = {view_of("team"), view_of(count)};
     if (name == "many-groups") groups.resize(kMaxGroups + 1, groups[0]);
     if (name == "empty-group") groups.emplace_back();
@@ -106,7 +106,7 @@ class Directory final : public Counted<Object>,
     take(info);
   }
 
-  void answer(const std::string& name, Completion* completion) {
+  void respond(const std::string& name, Completion* completion) {
     const auto kept = Ref<Completion>::share(completion);
     const auto accept = [kept](const PrincipalInfo& info) { kept->accept(info); };
     if (!name.starts_with(prefix)) return completion->reject(Status(Code::kNotFound, "no such user"));
@@ -114,14 +114,14 @@ class Directory final : public Counted<Object>,
     if (name.starts_with("remember")) {
       verdict_options(completion)->remember_refusal();
       return completion->reject(
-          Status(name.ends_with("down") ? Code::kIo : Code::kInvalid, std::to_string(++answers_)));
+          Status(name.ends_with("down") ? Code::kIo : Code::kInvalid, std::to_string(++responses_)));
     }
     if (name == "drop") return;
     if (name == "down") return completion->reject(Status(Code::kIo, "the directory is down"));
     if (name == "reject-ok") return completion->reject(Status());
     if (name == "silent") {
       const std::lock_guard lock(mutex_);
-      unanswered_.push_back(kept);
+      uncompleted_.push_back(kept);
       return;
     }
     if (name == "later") {
@@ -136,9 +136,9 @@ class Directory final : public Counted<Object>,
     completion->reject(Status(Code::kInvalid, "second answer"));
   }
 
-  std::atomic<uint64_t> answers_{0};
+  std::atomic<uint64_t> responses_{0};
   std::mutex mutex_;
-  std::vector<Ref<Completion>> unanswered_;
+  std::vector<Ref<Completion>> uncompleted_;
 };
 
 Status create(HostServices* /*host*/, View<Option> options, Object** out) noexcept {

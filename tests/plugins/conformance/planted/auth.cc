@@ -1,19 +1,19 @@
-// An auth plugin with one user, signed tokens and a frozen prefix. It is sound unless `fault=NAME` plants
+// An auth plugin with one user, signed tokens and a frozen prefix. It is sound unless `fault=NAME` enables
 // one bug:
 //
 //   accepts-empty-signature   auth.h: tokens are compared as a whole.
 //   error-quotes-token        auth.h: an error's text holds no password, token or key.
 //   expiry-in-milliseconds    auth.h: expires_unix_s is in seconds since 1970.
-//   foreign-token-is-invalid  auth.h: a token that is not this plugin's is answered with not_found.
+//   foreign-token-is-invalid  auth.h: a token that is not this plugin's gets not_found.
 //   group-views-dangle        auth.h: a PrincipalInfo, with all that it refers to, is valid for the call.
 //   identity-stops-at-nul     auth.h: names are any bytes, NUL included, and are compared as a whole.
 //   limit-before-base64       auth.h: a token has at most kMaxTokenBytes.
 //   only-128-keys-checked     auth.h: what denies a key denies a request with it among any number of others.
 //   open-range-is-empty       auth.h: a range_end of "\0" means all keys from `key` on.
 //   password-id-after-accept  auth.h: a verifier calls set_password_id() before accept().
-//   refusal-keeps-completion  auth.h: a plugin retains a Completion only until it has answered.
-//   shares-its-verdict        auth.h: an answer depends only on its own request.
-//   caches-by-key             auth.h: an answer depends only on its own request.
+//   refusal-keeps-completion  auth.h: a plugin retains a Completion only until it has completed it.
+//   shares-its-verdict        auth.h: a result depends only on its own request.
+//   caches-by-key             auth.h: a result depends only on its own request.
 //   waits-for-a-server        auth.h: authorize() does not block.
 //   reload-drops-policy       auth_lifecycle.h: a reload that fails keeps the state.
 //   counter-resets            auth_lifecycle.h: a counter never falls.

@@ -1,4 +1,4 @@
-// A storage engine of maps saved in checksummed files. It is sound unless `fault=NAME` plants one bug:
+// A storage engine of maps saved in checksummed files. It is sound unless `fault=NAME` enables one bug:
 //
 //   commit-error-as-io      storage.h: a call passes on the code of an error of the host's Files.
 //   compact-drops-batches   storage.h: compact() leaves the contents as they are, beside write().
@@ -408,8 +408,9 @@ class MapStore final : public plugin::Counted<plugin::Store>,
  private:
   Status writable() const { return shared_->closed ? closed() : poison_.get(); }
 
-  // Writes and views go on during the file I/O. `makes_room` removes the old files before the new one exists.
-  Status save(bool compacts, bool makes_room = false) {
+  // Writes and views go on during the file I/O. `frees_space` removes the old files before the new one
+  // exists.
+  Status save(bool compacts, bool frees_space = false) {
     return guarded([&] {
       const std::lock_guard saving(save_mutex_);
       if (Status s = writable(); !s.ok()) return s;
@@ -419,7 +420,7 @@ class MapStore final : public plugin::Counted<plugin::Store>,
         const bool is_full = compacts || directory_.diffs() >= kMaxDiffs;
         std::string changes = is_full ? contents_->as_changes(settings_.fault) : unsaved_;
         lock.unlock();
-        if (makes_room) directory_.remove_all();
+        if (frees_space) directory_.remove_all();
         if (Status s = directory_.save(std::move(changes), is_full);
             !s.ok() && !(compacts && settings_.fault == kCompactIgnoresError))
           return poison_.set(s);

@@ -1,4 +1,4 @@
-// A transport of length-prefixed frames. It is sound unless `fault=NAME` plants one bug:
+// A transport of length-prefixed frames. It is sound unless `fault=NAME` enables one bug:
 //
 //   cancel-calls-back        transport.h: no method of a Writer calls back before it has returned.
 //   close-log-assumed        transport_close.h: CloseLog is optional, and a host may lack it.
@@ -11,7 +11,7 @@
 //   timeout-rounds-to-none   transport.h: a deadline is in nanoseconds, and 0 means that the call has none.
 //   writable-cleared-late    transport.h: the core may write inside a callback, on_writable() included.
 //   zero-timeout-expires     transport.h: a limit of zero means no limit, or never.
-//   sending-is-life          transport.h: a ping without an answer closes the connection.
+//   sending-is-life          transport.h: a ping without a response closes the connection.
 //   ids-wrap                 transport.h: a message arrives at its own call.
 //   sleeps                   transport.h: a transport does no I/O, and runs on the loop.
 //   logs-metadata            It holds clients' tokens. logs-metadata-names is no fault.
@@ -115,7 +115,7 @@ struct Call final : Counted<ServerWriter>, ClientWriter {
     enqueue({kMessage}, std::move(whole));
   }
   void headers(View<Header> metadata) noexcept override {
-    if (std::exchange(owes_headers, false)) enqueue({kHeaders}, encode({}, metadata));
+    if (std::exchange(headers_due, false)) enqueue({kHeaders}, encode({}, metadata));
   }
   void finish(uint32_t code, ByteView text, View<Header> trailers) noexcept override {
     headers({});
@@ -154,7 +154,7 @@ struct Call final : Counted<ServerWriter>, ClientWriter {
   uint64_t fault = kNone, max_message = 0, queued = 0;
   uint64_t may_send = 1, may_receive = 1, ungranted = 0;  // credit, in messages
   uint32_t reset_code = 0;
-  bool owes_headers = false, has_end = false, peer_has_ended = false, is_blocked = false;
+  bool headers_due = false, has_end = false, peer_has_ended = false, is_blocked = false;
 };
 
 // A server's session if it has a `handler`, and otherwise a client's.
@@ -257,7 +257,7 @@ class FrameSession final : public Counted<ClientSession> {
   // False: the peer has broken the protocol.
   bool handle(const Frame& frame, std::string_view payload) {
     if (!std::exchange(is_ready_, true) && events_ != nullptr) events_->on_ready();
-    if (frame.type == kPing) answer_ping();
+    if (frame.type == kPing) send_pong();
     if (frame.type == kDrain && !std::exchange(is_draining_, true) && events_ != nullptr)
       events_->on_draining();
     ByteView text;
@@ -312,7 +312,7 @@ class FrameSession final : public Counted<ClientSession> {
     }
   }
 
-  void answer_ping() {
+  void send_pong() {
     const uint64_t now = connection_->now_ns();
     if (last_ping_ != 0 && now - last_ping_ < limits_.keepalive_min_time_ns)
       dismiss("the peer pings too often");
@@ -360,7 +360,7 @@ class FrameSession final : public Counted<ClientSession> {
     const Ref<Call>& call = calls_[id] = make<Call>();
     call->connection = connection_;
     call->fault = fault_;
-    call->owes_headers = handler_ != nullptr;
+    call->headers_due = handler_ != nullptr;
     call->max_message = limits_.max_send_message;
     return call;
   }

@@ -57,7 +57,7 @@ class Pool {
       threads_.emplace_back([this, i](const std::stop_token& stop) { work(i, stop); });
   }
 
-  void answer(std::string token, Completion* completion) {
+  void respond(std::string token, Completion* completion) {
     const std::lock_guard lock(mutex_);
     jobs_.push_back({std::move(token), Ref<Completion>::share(completion)});
     ready_.notify_all();
@@ -72,11 +72,11 @@ class Pool {
 
   void work(size_t number, const std::stop_token& stop) {
     std::unique_lock lock(mutex_);
-    while (ready_.wait(lock, stop, [&] { return !jobs_.empty() && answered_ % kThreads == number; })) {
+    while (ready_.wait(lock, stop, [&] { return !jobs_.empty() && completed_ % kThreads == number; })) {
       usleep(10);
       jobs_.front().completion->reject(Status(Code::kNotFound));
       jobs_.pop_front();
-      ++answered_;
+      ++completed_;
       ready_.notify_all();
     }
   }
@@ -84,7 +84,7 @@ class Pool {
   std::mutex mutex_;
   std::condition_variable_any ready_;
   std::list<Job> jobs_;
-  size_t answered_ = 0;
+  size_t completed_ = 0;
   std::vector<std::jthread> threads_;
 };
 
@@ -113,7 +113,7 @@ struct Watched final : Counted<Object>,
   }
 
   bool has(std::string_view wanted) const { return trait == wanted; }
-  void say(const std::string& line) const { log->write(LogLevel::kDebug, bytes(line), {}); }
+  void log_line(const std::string& line) const { log->write(LogLevel::kDebug, bytes(line), {}); }
   Status read_key() const {
     FileStat stat;
     return files->stat(key.path.c_str(), &stat);
@@ -123,8 +123,8 @@ struct Watched final : Counted<Object>,
   }
 
   Status load() noexcept override {
-    if (std::string value; has("logs-its-key") && key.read(files, &value).ok()) say("key " + value);
-    say("reading " + key.path);
+    if (std::string value; has("logs-its-key") && key.read(files, &value).ok()) log_line("key " + value);
+    log_line("reading " + key.path);
     if (has("answers-from-a-pool")) pool.emplace();
     if (has("wakes-a-thread")) wakeup = eventfd(0, 0);
     if (trait.starts_with("refreshes"))
@@ -158,8 +158,8 @@ struct Watched final : Counted<Object>,
     if (const auto lock = lock_if("logs-in-under-lock")) usleep(10);
     std::string why = "no such user ";
     if (has("error-has-basic-auth")) append_base64(text(name) + ":" + text(password), &why);
-    if (has("logs-url")) say("/login?p=" + each_byte_as("%%%02X", text(password)));
-    if (has("logs-decimals")) say(each_byte_as("%d ", text(password)));
+    if (has("logs-url")) log_line("/login?p=" + each_byte_as("%%%02X", text(password)));
+    if (has("logs-decimals")) log_line(each_byte_as("%d ", text(password)));
     if (has("prints-password")) std::fprintf(stderr, "%.40s\n", text(password).c_str());
     if (has("slow-cache")) usleep(20'000), keep(text(name), SIZE_MAX);
     if (has("asks-a-backend")) usleep(10), keep(text(name), 20'000);
@@ -173,10 +173,10 @@ struct Watched final : Counted<Object>,
   }
 
   void verify_token(ByteView token, Completion* completion) noexcept override {
-    if (has("logs-hex")) say("bad token a" + each_byte_as("%02x:", text(token)));
-    if (has("logs-most-of-token")) say(text(token).substr(0, 26));
+    if (has("logs-hex")) log_line("bad token a" + each_byte_as("%02x:", text(token)));
+    if (has("logs-most-of-token")) log_line(text(token).substr(0, 26));
     if (has("logs-fingerprint"))
-      say(text(token).substr(0, 8) + std::to_string(std::hash<std::string>()(text(token))));
+      log_line(text(token).substr(0, 8) + std::to_string(std::hash<std::string>()(text(token))));
     if (has("counts-by-token") && token.size == 32) counter_name = each_byte_as("%02x", text(token));
     if (has("keeps-requests")) keep("request", SIZE_MAX);
     if (has("keeps-recent-requests")) keep("request", 10'000);
@@ -187,7 +187,7 @@ struct Watched final : Counted<Object>,
       const std::lock_guard lock(mutex);
       hashes.insert(std::hash<std::string>()(text(token)));
     }
-    if (has("answers-from-a-pool")) return pool->answer(text(token), completion);
+    if (has("answers-from-a-pool")) return pool->respond(text(token), completion);
     completion->reject(Status(Code::kNotFound));
   }
 

@@ -1,4 +1,4 @@
-// An auth plugin that logs its options. With the option `channel` it is a channel that answers "plaintext".
+// An auth plugin that logs its options. With the option `channel` it is a channel that returns "plaintext".
 #include <string>
 
 #include "quorate/plugin/auth.h"
