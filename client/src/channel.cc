@@ -240,7 +240,7 @@ class GrpcChannel final : public Channel {
 
   std::string failure() override {
     if (channel()->GetState(false) != GRPC_CHANNEL_TRANSIENT_FAILURE) return "no response";
-    // gRPC tells the cause only to a call that fails for it.
+    // gRPC reports the cause only to a call that fails for it.
     std::string ignored;
     const Status status = call({"/grpc.health.v1.Health/Check", deadline_after(Duration(100))}, {}, ignored);
     if (status.ok() || status.code == Code::kDeadlineExceeded) return "no response";

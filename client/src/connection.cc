@@ -145,7 +145,7 @@ class Balancer final : public Connection, public std::enable_shared_from_this<Ba
   const Options options_;
   std::string password_;  // belongs to the thread that logs in
   Pool pool_;
-  std::atomic<size_t> turn_ = std::random_device()();
+  std::atomic<size_t> round_robin_ = std::random_device()();
 
   std::mutex mutex_;
   std::map<std::string, Endpoint> endpoints_;
@@ -256,7 +256,7 @@ Endpoint* Balancer::try_pick(const Pool& pool) {
     for (Endpoint* endpoint : suspect) probe(*endpoint);
   }
   const Pool& best = healthy.empty() ? suspect : healthy;
-  return best.empty() ? nullptr : best[turn_++ % best.size()];
+  return best.empty() ? nullptr : best[round_robin_++ % best.size()];
 }
 
 Result<Endpoint*> Balancer::pick(const Pool& pool, Deadline deadline, const std::stop_token& stop) {

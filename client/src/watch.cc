@@ -133,7 +133,7 @@ class ResumingWatch final : public WatchStream {
       resume_at(response.events().rbegin()->kv().mod_revision() + 1);
       return true;
     }
-    // Older etcd answers a progress request ahead of events that it has yet to send.
+    // Older etcd responds to a progress request ahead of events that it has yet to send.
     if (response.watch_id() == kAllWatches) return true;
     if (response.header().revision() + 1 < next_revision()) return false;  // from a member that lags
     resume_at(response.header().revision() + 1);

@@ -15,7 +15,7 @@ struct Failure : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 // Counts as one failed operation; the run continues.
-struct WrongAnswer : Failure {
+struct WrongResponse : Failure {
   using Failure::Failure;
 };
 struct UsageError : std::runtime_error {

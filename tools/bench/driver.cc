@@ -219,12 +219,12 @@ class Driver final : public Recorder {
         const uint64_t revision = revision_of(response);
         revision_ = std::max(revision_, revision);
         if (order == Operation::kNewer && revision <= client.known_revision)
-          throw WrongAnswer("a write did not get a new revision");
+          throw WrongResponse("a write did not get a new revision");
         if (revision < client.known_revision)
-          throw WrongAnswer("a linearizable read returned an old revision");
+          throw WrongResponse("a linearizable read returned an old revision");
       }
       workload_.check(client.operation, response);
-    } catch (const WrongAnswer& wrong) {
+    } catch (const WrongResponse& wrong) {
       client.wrong = wrong.what();
     }
   }

@@ -74,7 +74,7 @@ class Workload {
   // False: the next operation must wait for a response or an event.
   virtual bool is_ready() const { return true; }
   virtual void next(Operation& operation) = 0;
-  // Throws WrongAnswer.
+  // Throws WrongResponse.
   virtual void check(Operation& operation, std::string_view response) {}
   // Counts requests of an open loop that the run ended without, with the time that they had waited.
   virtual void count_waiting(Result& result, uint64_t due, uint64_t waited, uint64_t requests) const {
@@ -95,7 +95,7 @@ class Workload {
   uint64_t puts = 0, put_bytes = 0;  // keys and values sent so far, including the preload
 };
 
-// Throws Failure if a connection breaks or the server stops answering. Other errors are in the result.
+// Throws Failure if a connection breaks or the server stops responding. Other errors are in the result.
 // If it throws after something was measured, that is left in `partial`.
 Result run(Session& session, Workload& workload, LoadShape shape, Result* partial = nullptr);
 // For preparation: any error is a Failure.

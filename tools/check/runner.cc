@@ -148,7 +148,7 @@ void screen_stderr() {
   std::exit(0);  // with destructors, as the server does, and a sanitizer's search for leaks
 }
 
-// Waits until the child has ended, without reaping it. Otherwise says why the wait was given up.
+// Waits until the child has ended, without reaping it. Otherwise reports why the wait was given up.
 bool await(pid_t child, const sigset_t& signals, int timeout_seconds, Outcome* outcome) {
   using Clock = std::chrono::steady_clock;
   uint64_t steps = 0;

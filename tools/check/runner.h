@@ -1,4 +1,4 @@
-// Runs a check in a child process and says how it ended. Implements the verdicts, step() and trace() of
+// Runs a check in a child process and reports how it ended. Implements the verdicts, step() and trace() of
 // suite.h.
 #pragma once
 

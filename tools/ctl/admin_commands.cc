@@ -46,31 +46,31 @@ int change_member(const Arguments& arguments, std::string_view method, Request r
 // Calls `ask` for all endpoints at once, so that dead ones cost one timeout together.
 template <typename Ask>
 auto ask_all(const std::vector<std::string>& endpoints, const Ask& ask) {
-  std::vector<std::future<decltype(ask(""))>> answers;
-  answers.reserve(endpoints.size());
+  std::vector<std::future<decltype(ask(""))>> futures;
+  futures.reserve(endpoints.size());
   for (const std::string& endpoint : endpoints)
-    answers.push_back(std::async(std::launch::async, ask, endpoint));
-  return answers;
+    futures.push_back(std::async(std::launch::async, ask, endpoint));
+  return futures;
 }
 
 // For work that grows with the data. Unless --command-timeout is given, it may take as long as the member
-// answers other requests.
+// responds to other requests.
 client::Status call_while_alive(const Context& member, const Arguments& arguments, std::string_view method,
                                 const Message& request, Message& response) {
   if (arguments.given("command-timeout")) return member.try_call(method, request, response);
   std::stop_source stop;
-  auto answer = std::async(std::launch::async, [&] {
+  auto future = std::async(std::launch::async, [&] {
     return member.try_call(method, request, response,
                            {.timeout = client::kNoTimeout, .stop = stop.get_token()});
   });
-  while (answer.wait_for(std::chrono::milliseconds(250)) != std::future_status::ready) {
+  while (future.wait_for(std::chrono::milliseconds(250)) != std::future_status::ready) {
     pb::StatusResponse ignored;
     client::Status alive = member.try_call("Maintenance/Status", pb::StatusRequest(), ignored);
     if (alive.code != client::Code::kDeadlineExceeded && alive.code != client::Code::kUnavailable) continue;
     stop.request_stop();
-    return answer.get().ok() ? client::Status() : alive;
+    return future.get().ok() ? client::Status() : alive;
   }
-  return answer.get();
+  return future.get();
 }
 
 // Reports the endpoints that fail, and leaves the last error in `failed`.
@@ -79,14 +79,14 @@ std::vector<FromEndpoint<Response>> collect(
     const Context& context, const std::vector<std::string>& endpoints,
     const std::function<client::Status(const Context&, Response&)>& call, const std::string& what,
     client::Status* failed) {
-  auto answers = ask_all(endpoints, [&](const std::string& endpoint) {
-    std::pair<client::Status, Response> answer;
-    answer.first = call(context.at(endpoint), answer.second);
-    return answer;
+  auto futures = ask_all(endpoints, [&](const std::string& endpoint) {
+    std::pair<client::Status, Response> outcome;
+    outcome.first = call(context.at(endpoint), outcome.second);
+    return outcome;
   });
   std::vector<FromEndpoint<Response>> results;
-  for (size_t i = 0; i < answers.size(); ++i) {
-    const auto [status, response] = answers[i].get();
+  for (size_t i = 0; i < futures.size(); ++i) {
+    const auto [status, response] = futures[i].get();
     check_login(status);
     if (status.ok()) {
       results.push_back({endpoints[i], response});
@@ -107,7 +107,7 @@ Health health_of(const Context& context) {
   const client::Status status = context.try_call("KV/Range", request, range);
   Health health{context.endpoints()[0], format_duration(Clock::now() - start), ""};
   pb::AlarmResponse alarms;
-  // A member that denies the read has answered it.
+  // A member that denies the read has responded to it.
   if (!status.ok() && status.code != client::Code::kPermissionDenied) {
     health.error = describe(status);
   } else if (!context.try_call("Maintenance/Alarm", pb::AlarmRequest(), alarms).ok()) {
@@ -219,11 +219,11 @@ int member_list(const Arguments& arguments) {
 
 int endpoint_health(const Arguments& arguments) {
   const Context context(arguments);
-  auto answers = ask_all(context.endpoints_or_cluster(arguments),
+  auto futures = ask_all(context.endpoints_or_cluster(arguments),
                          [&](const std::string& endpoint) { return health_of(context.at(endpoint)); });
   std::vector<Health> results;
   bool healthy = true;
-  for (auto& answer : answers) healthy &= results.emplace_back(answer.get()).error.empty();
+  for (auto& future : futures) healthy &= results.emplace_back(future.get()).error.empty();
   context.printer().health(results);
   if (!healthy) throw Failure(kError, "unhealthy cluster");
   return 0;

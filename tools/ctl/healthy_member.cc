@@ -23,8 +23,8 @@ std::string examine_member(const Context& member, const client::CallOptions& opt
   if (!report->has_leader) return "it has no leader";
   if (!report->errors.empty()) return status::printable(report->errors[0]);
   if (report->alarms.contains({report->id, "CORRUPT"})) return "it has the alarm CORRUPT";
-  result = status::try_read([&](const char* path, const Message& request, Message& answer) {
-    return member.connection()->call(path, request, answer, options);
+  result = status::try_read([&](const char* path, const Message& request, Message& reply) {
+    return member.connection()->call(path, request, reply, options);
   });
   return result.ok() ? "" : describe(result);
 }

@@ -14,7 +14,7 @@ namespace quorate::ctl {
 namespace pb = etcdserverpb;
 using Message = google::protobuf::Message;
 
-// What one endpoint said.
+// One endpoint's response.
 template <typename Response>
 struct FromEndpoint {
   std::string endpoint;

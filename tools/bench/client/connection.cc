@@ -17,8 +17,8 @@ bool Connection::flush() {
   return out_.empty();
 }
 
-// A turn of the client takes as long as its responses do. If it read once from each socket, a list beside
-// many writers would advance by only kReadSize in each turn.
+// A loop iteration takes as long as its responses do. If it read once from each socket, a list beside
+// many writers would advance by only kReadSize in each iteration.
 void Connection::receive() {
   // The connections of a thread share a buffer, which stays in the cache. Only an unused rest is copied.
   constexpr size_t kReadSize = 1 << 18, kMaxReads = 16;

@@ -337,7 +337,7 @@ class JsonConnection final : public Connection {
   void deliver(std::string_view json) {
     message_.clear();
     JsonReader(json, message_).object(*kRoutes[static_cast<size_t>(call_->method)].response);
-    answered_ = true;
+    has_response_ = true;
     if (is_stream() && message_.empty())
       error_ = printable(json.substr(0, 200));
     else
@@ -349,10 +349,10 @@ class JsonConnection final : public Connection {
       error_ = format("HTTP status %d: %s", status_, printable(body_.substr(0, 200)).c_str());
     else if (!body_.empty())
       deliver(body_);
-    else if (!answered_)
+    else if (!has_response_)
       error_ = "a response has no message";
     body_.clear();
-    answered_ = false;
+    has_response_ = false;
     state_ = kStatusLine;
     Call* finished = std::exchange(call_, nullptr);
     if (!waiting_.empty()) {
@@ -368,7 +368,7 @@ class JsonConnection final : public Connection {
   std::deque<std::pair<Call*, std::string>> waiting_;
   State state_ = kStatusLine;
   int status_ = 0;
-  bool chunked_ = false, answered_ = false;
+  bool chunked_ = false, has_response_ = false;
   size_t remaining_ = 0;  // of the body or chunk
   std::string body_, error_, json_, message_;
 };

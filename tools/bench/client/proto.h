@@ -31,7 +31,7 @@ inline void append_bytes(std::string& out, int field, std::string_view bytes) {
   out += bytes;
 }
 
-// Iterates over the fields of an encoded message. Throws WrongAnswer if it is malformed.
+// Iterates over the fields of an encoded message. Throws WrongResponse if it is malformed.
 class FieldReader {
  public:
   explicit FieldReader(std::string_view message) : rest_(message) {}
@@ -65,7 +65,7 @@ class FieldReader {
   std::string_view bytes;
 
  private:
-  [[noreturn]] static void malformed() { throw WrongAnswer("malformed protobuf in a response"); }
+  [[noreturn]] static void malformed() { throw WrongResponse("malformed protobuf in a response"); }
 
   uint64_t varint() {
     uint64_t value = 0;
@@ -190,8 +190,8 @@ inline void check_txn(std::string_view response, uint64_t operations) {
     if (reader.field == 2) succeeded = reader.number != 0;
     if (reader.field == 3) ++responses;
   }
-  if (!succeeded) throw WrongAnswer("a transaction whose condition holds did not succeed");
-  if (responses != operations) throw WrongAnswer("a transaction has the wrong number of responses");
+  if (!succeeded) throw WrongResponse("a transaction whose condition holds did not succeed");
+  if (responses != operations) throw WrongResponse("a transaction has the wrong number of responses");
 }
 
 }  // namespace quorate::bench

@@ -21,13 +21,13 @@ struct Target {
   uint64_t timeout = 30 * kSecond;  // without any response
 };
 
-// The server answered a blocking call with an error.
+// The server responded to a blocking call with an error.
 struct Refused : Failure {
   using Failure::Failure;
 };
 
-// Contacts each of several endpoints, removes those that do not answer and returns a warning for each.
-// Throws Failure if none answers, or if they belong to different clusters.
+// Contacts each of several endpoints, removes those that do not respond and returns a warning for each.
+// Throws Failure if none responds, or if they belong to different clusters.
 std::vector<std::string> check_endpoints(Target& target);
 
 // After a Failure, a session must be destroyed: its connections may refer to calls that are gone.

@@ -69,7 +69,7 @@ class Cluster {
  public:
   Cluster(const Server& server, size_t members, bool tls, const std::string& parent);
 
-  // Returns the seconds until every member has answered a linearizable read.
+  // Returns the seconds until every member has served a linearizable read.
   double start(uint64_t timeout_ns);
   // The same for a new cluster that is restored from `snapshot`. The seconds include the restore.
   double start_from(const std::string& snapshot, uint64_t timeout_ns);
@@ -80,7 +80,7 @@ class Cluster {
   // A path for a file that is removed with the cluster.
   std::string scratch_file(const std::string& name) const { return directory_.path() + "/" + name; }
   // Replaces the stopped cluster by a single member that is restored from `snapshot`, for etcd with the
-  // etcdutl or etcdctl beside it. Returns the seconds until that member has answered a linearizable read.
+  // etcdutl or etcdctl beside it. Returns the seconds until that member has served a linearizable read.
   double restore(const std::string& snapshot, uint64_t timeout_ns);
   size_t size() const { return members_.size(); }
   // Waits for background work such as flushes and compactions, at most this long.

@@ -46,7 +46,7 @@ class PutsDuringCompaction final : public Workload, Call {
     std::string put, request;
     data_.append_put(put, 0);
     append_number(request, 1, revision_of(session.call(Method::kPut, put)));
-    append_number(request, 2, 1);  // physical: answer when the records are gone
+    append_number(request, 2, 1);  // physical: respond when the records are gone
     method = Method::kCompact;
     session.control().start(*this, {&request, 1});
     session.flush(session.control());

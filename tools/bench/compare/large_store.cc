@@ -164,7 +164,7 @@ class LargeStore {
         .run(writer, true);
     std::string request;
     append_number(request, 1, revision());
-    append_number(request, 2, 1);  // physical: answer when the records are gone
+    append_number(request, 2, 1);  // physical: respond when the records are gone
     const uint64_t began = now_ns();
     writer.call(Method::kCompact, request);
     add("compact_s", "Compaction of 5 % of the keys, s", seconds_since(began));

@@ -84,7 +84,7 @@ class HistoryReplay final : public UserWorkload {
     check_txn(response, operation.count);
     for (FieldReader reader(response); reader.next();)
       if (reader.field == 3) expected_events_ += number_of(bytes_of(reader.bytes, kTxnDelete), 2);
-    ++answered_;
+    ++completed_;
     without_effect_ += expected_events_ == events_before;
   }
 
@@ -94,10 +94,10 @@ class HistoryReplay final : public UserWorkload {
 
   void finish(Session&, Result& result) override {
     watchers_.check_total(expected_events_, result);
-    if (10 * without_effect_ > answered_)
+    if (10 * without_effect_ > completed_)
       result.warnings.push_back(
           format("%lu %% of the revisions deleted keys that were already gone, so the rate is too high",
-                 100 * without_effect_ / answered_));
+                 100 * without_effect_ / completed_));
     result.figures.push_back(
         {"history_passes", "Passes over the history", 1.0 * sent_bytes_ / data_.history_bytes});
   }
@@ -140,7 +140,7 @@ class HistoryReplay final : public UserWorkload {
   std::string next_;
   std::set<std::string, std::less<>> in_flight_;
   Watchers watchers_;
-  uint64_t expected_events_ = 0, sent_bytes_ = 0, answered_ = 0, without_effect_ = 0;
+  uint64_t expected_events_ = 0, sent_bytes_ = 0, completed_ = 0, without_effect_ = 0;
 };
 
 // Reads a random key, or lists from it to the end of its directory.
@@ -160,7 +160,7 @@ class UserReads final : public UserWorkload {
 
   void check(Operation& operation, std::string_view response) override {
     if (KeyValue(bytes_of(response, 2)).key != data_.keys[operation.key])
-      throw WrongAnswer("a key of the snapshot is missing");
+      throw WrongResponse("a key of the snapshot is missing");
   }
 
  private:

@@ -14,7 +14,8 @@ inline constexpr std::string_view kSnapshotGroup = "snapshot";
 // `data` is borrowed, and is read only when a workload runs.
 std::vector<Command> snapshot_commands(const UserData* data);
 
-// Leaves out a replay without a history, says what is made up, and lets the servers accept the largest value.
+// Leaves out a replay without a history, reports what is made up, and lets the servers accept
+// the largest value.
 void adapt_to(const UserData& data, Comparison& comparison);
 
 }  // namespace quorate::bench

@@ -99,10 +99,10 @@ void Dataset::append_put(std::string& out, uint64_t number, uint64_t stamp) {
 // Reads only the first bytes of each value, so that a large page costs little more than receiving it.
 void Dataset::check_entry(const KeyValue& entry, uint64_t number) {
   const uint64_t stamp = scramble(number);
-  if (entry.key != key(number)) throw WrongAnswer("a range returned a wrong key");
+  if (entry.key != key(number)) throw WrongResponse("a range returned a wrong key");
   if (entry.value.size() != value_size_ ||
       !entry.value.starts_with({reinterpret_cast<const char*>(&stamp), std::min(sizeof stamp, value_size_)}))
-    throw WrongAnswer("a range returned a wrong value");
+    throw WrongResponse("a range returned a wrong value");
 }
 
 RangeSummary Dataset::check_range(std::string_view response, uint64_t first, uint64_t expected,
@@ -113,7 +113,7 @@ RangeSummary Dataset::check_range(std::string_view response, uint64_t first, uin
   });
   if (is_chunk && summary.count == 0 && summary.returned < expected) return summary;
   if (summary.returned < expected || summary.count < summary.returned)
-    throw WrongAnswer("a range lacks keys");
+    throw WrongResponse("a range lacks keys");
   return summary;
 }
 

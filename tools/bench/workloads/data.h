@@ -31,7 +31,7 @@ class Dataset {
   // Appends a PutRequest. `stamp` replaces the first 8 bytes of the value.
   void append_put(std::string& out, uint64_t number) { append_put(out, number, scramble(number)); }
   void append_put(std::string& out, uint64_t number, uint64_t stamp);
-  // Checks a RangeResponse that must start with the `expected` keys from `first` on. Throws WrongAnswer.
+  // Checks a RangeResponse that must start with the `expected` keys from `first` on. Throws WrongResponse.
   // A chunk of a stream may have fewer, unless it has the count, and so is the last.
   RangeSummary check_range(std::string_view response, uint64_t first, uint64_t expected,
                            bool is_chunk = false);

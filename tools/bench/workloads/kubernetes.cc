@@ -119,7 +119,7 @@ class Kubernetes final : public Workload {
       const KeyValue entry(bytes_of(response, 2));
       if (entry.key != object.key || entry.mod_revision != object.revision ||
           entry.value.size() != templates_[object.value].size())
-        throw WrongAnswer("a get did not return the last version of a pod");
+        throw WrongResponse("a get did not return the last version of a pod");
       return;
     }
     check_txn(response, 1);
@@ -210,10 +210,10 @@ class Kubernetes final : public Workload {
     const std::string prefix = pods_of(operation.key);
     const RangeSummary summary = read_range(response, [&](const KeyValue& entry) {
       if (!entry.key.starts_with(prefix) || !entry.value.starts_with("k8s"))
-        throw WrongAnswer("a list returned something other than a pod of its namespace");
+        throw WrongResponse("a list returned something other than a pod of its namespace");
     });
     if (summary.returned != std::min<uint64_t>(summary.count, 500))
-      throw WrongAnswer("the pods of a list do not match its count");
+      throw WrongResponse("the pods of a list do not match its count");
   }
 
   const std::string prefix_;

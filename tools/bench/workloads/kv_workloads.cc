@@ -24,8 +24,8 @@ RangeSummary check_any_range(std::string_view response, const RangeRequest& requ
     const bool inside = request.end.empty() ? entry.key == request.key
                                             : entry.key >= request.key &&
                                                   (request.end == kAllKeys || entry.key < request.end);
-    if (!inside || entry.key <= previous) throw WrongAnswer("a range returned a key out of range or order");
-    if (request.keys_only && !entry.value.empty()) throw WrongAnswer("a keys-only range returned a value");
+    if (!inside || entry.key <= previous) throw WrongResponse("a range returned a key out of range or order");
+    if (request.keys_only && !entry.value.empty()) throw WrongResponse("a keys-only range returned a value");
     previous = entry.key;
   });
   if (last != nullptr) *last = previous;
@@ -35,7 +35,7 @@ RangeSummary check_any_range(std::string_view response, const RangeRequest& requ
 void check_count(const RangeSummary& summary, const RangeRequest& request) {
   const uint64_t limited = request.limit == 0 ? summary.count : std::min(summary.count, request.limit);
   if (summary.returned != (request.count_only ? 0 : limited))
-    throw WrongAnswer("the keys of a range do not match its count");
+    throw WrongResponse("the keys of a range do not match its count");
 }
 
 class Put final : public Workload {
@@ -260,7 +260,7 @@ class Read final : public Workload {
     }
     // An earlier run may have left more keys.
     if (summary.returned != operation.count || (limit_ != 0 && summary.count < data_.keys() - operation.key))
-      throw WrongAnswer("a range has the wrong count");
+      throw WrongResponse("a range has the wrong count");
   }
 
  private:

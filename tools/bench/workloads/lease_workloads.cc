@@ -13,7 +13,7 @@ void request_grant(Operation& operation, uint64_t ttl) {
 
 uint64_t granted_id(std::string_view response) {
   const uint64_t id = number_of(response, 2);
-  if (id == 0) throw WrongAnswer("a grant returned no lease");
+  if (id == 0) throw WrongResponse("a grant returned no lease");
   return id;
 }
 
@@ -50,8 +50,9 @@ class KeepAlive final : public Workload {
   }
 
   void check(Operation& operation, std::string_view response) override {
-    if (number_of(response, 2) != operation.key) throw WrongAnswer("a keep-alive answered for another lease");
-    if (number_of(response, 3) == 0) throw WrongAnswer("a lease that was kept alive has expired");
+    if (number_of(response, 2) != operation.key)
+      throw WrongResponse("a keep-alive answered for another lease");
+    if (number_of(response, 3) == 0) throw WrongResponse("a lease that was kept alive has expired");
   }
 
  private:

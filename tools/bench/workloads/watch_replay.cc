@@ -92,13 +92,14 @@ class WatchReplay final : public Workload {
   void check_event(Operation& operation, std::string_view event) const {
     const std::string_view encoded = bytes_of(event, 2);
     const KeyValue entry(encoded);
-    if (entry.mod_revision <= operation.key) throw WrongAnswer("a watch event was repeated or out of order");
+    if (entry.mod_revision <= operation.key)
+      throw WrongResponse("a watch event was repeated or out of order");
     operation.key = entry.mod_revision;
     if (++operation.count > events() || entry.key < first_key_ || !entry.key.starts_with(data_.prefix()))
-      throw WrongAnswer("a watch event had no cause in this run");
+      throw WrongResponse("a watch event had no cause in this run");
     const uint64_t version = number_of(encoded, 4), previous_version = number_of(bytes_of(event, 3), 4);
     if (previous_value_ && previous_version + 1 != version)
-      throw WrongAnswer("a watch event has a wrong previous value");
+      throw WrongResponse("a watch event has a wrong previous value");
   }
 
   Dataset data_, hot_key_;

@@ -69,7 +69,7 @@ class Ycsb final : public Workload {
     if (serializable_ && operation.key >= data_.keys()) return;
     if (operation.kind == kScan) return check_scan(operation, response);
     if (data_.check_range(response, key_of(operation.key), 1).returned != 1)
-      throw WrongAnswer("a range returned too many keys");
+      throw WrongResponse("a range returned too many keys");
     if (operation.kind != kReadModifyWrite) return;
     operation.follow_up(Method::kPut, Operation::kNewer);
     append_put(operation.request, operation.key);
@@ -110,13 +110,13 @@ class Ycsb final : public Workload {
       std::from_chars(entry.key.end() - std::min(digits_, entry.key.size()), entry.key.end(), key, 16);
       if (entry.key != data_.key(key)) return;
       if (key < lowest || (expected != loaded_.end() && key > *expected))
-        throw WrongAnswer("a scan skipped or repeated a key");
+        throw WrongResponse("a scan skipped or repeated a key");
       if (expected != loaded_.end() && key == *expected) data_.check_entry(entry, *expected++);
       lowest = key + 1;
     });
     if (summary.returned > operation.count ||
         (summary.returned < operation.count && expected != loaded_.end()))
-      throw WrongAnswer("a scan has the wrong length");
+      throw WrongResponse("a scan has the wrong length");
   }
 
   void append_put(std::string& out, uint64_t record) {

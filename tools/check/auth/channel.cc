@@ -112,7 +112,7 @@ class End final : public plugin::FilterSink {
       const Ref<plugin::Job> job = std::move(queue_->jobs.front());
       queue_->jobs.pop_front();
       {
-        const std::jthread helper([&job] { job->run(); });
+        const std::jthread worker([&job] { job->run(); });
         if (closes_during_job) close();
       }
       job->done();

@@ -18,10 +18,10 @@ using plugin::TokenIssuer;
 using plugin::TokenVerifier;
 
 // A plugin whose backend is down refuses everything, which proves nothing.
-void require_decided(const AuthAnswer& answer) {
-  require_refused(answer);
-  if (answer.status.code() != Code::kInvalid && answer.status.code() != Code::kNotFound)
-    skip("the plugin could not decide: " + describe(answer.status));
+void require_decided(const AuthAnswer& result) {
+  require_refused(result);
+  if (result.status.code() != Code::kInvalid && result.status.code() != Code::kNotFound)
+    skip("the plugin could not decide: " + describe(result.status));
 }
 
 // ---- Passwords
@@ -79,13 +79,13 @@ void check_wrong_passwords(const Target& target) {
   // A valid login after each wrong one resets the count that would lock the account.
   const auto attempt = [&](const std::string& what, const std::string& name, const std::string& wrong) {
     step("a login " + what);
-    const AuthAnswer answer = log_in(verifier, name, wrong);
+    const AuthAnswer result = log_in(verifier, name, wrong);
     // Another name may be that of another account with the same password.
-    if (name == user || (answer.status.ok() && is_same(answer.principal, right.principal)))
-      require_refused(answer);
+    if (name == user || (result.status.ok() && is_same(result.principal, right.principal)))
+      require_refused(result);
     step("the valid login after one " + what);
     require_accepted(log_in(verifier, user, password));
-    return answer.status.code();
+    return result.status.code();
   };
   attempt("as --user with another password", user, kWrongPassword);
   for (const NearMiss& miss : near_passwords(password, target.thorough ? 200 : 2, random))
@@ -187,18 +187,18 @@ void check_issuer(const Target& target) {
     has_issued = true;
     if (verifier == nullptr) continue;
     step("verifying the token of " + show(principal) + " at a second instance of the plugin");
-    const AuthAnswer answer = verify(verifier, token.text);
-    require_accepted(answer);
-    require(is_same(answer.principal, principal), "the token turned into " + show(answer.principal));
-    require(answer.principal.auth_revision == 0 || answer.principal.auth_revision == principal.auth_revision,
+    const AuthAnswer result = verify(verifier, token.text);
+    require_accepted(result);
+    require(is_same(result.principal, principal), "the token turned into " + show(result.principal));
+    require(result.principal.auth_revision == 0 || result.principal.auth_revision == principal.auth_revision,
             "the token came back with another auth_revision");
-    require(answer.principal.password_id == 0 || answer.principal.password_id == principal.password_id,
+    require(result.principal.password_id == 0 || result.principal.password_id == principal.password_id,
             "set_password_id() was given another number than password_id() had returned");
-    require(!token.principal.needs_recheck || answer.principal.needs_recheck,
+    require(!token.principal.needs_recheck || result.principal.needs_recheck,
             "needs_recheck() was true for the issuer, but the verifier did not call set_recheck()");
-    if (principal.password_id != 0 && answer.principal.password_id == 0)
+    if (principal.password_id != 0 && result.principal.password_id == 0)
       lacking = "the number of PasswordBinding";
-    if (!principal.external && answer.principal.auth_revision == 0) lacking = "auth_revision";
+    if (!principal.external && result.principal.auth_revision == 0) lacking = "auth_revision";
   }
   if (!has_issued) skip("the plugin issued no token: " + describe(declined));
   if (verifier == nullptr) skip("its tokens are well-formed, but the plugin offers no verifier for them");
@@ -209,7 +209,7 @@ void check_issuer(const Target& target) {
 
 // ---- Threads, and a backend that fails
 
-// The requests that the plugin and the settings allow. Each checks its answer.
+// The requests that the plugin and the settings allow. Each checks its result.
 struct Requests {
   Requests(const Target& target, const Instance& instance)
       : passwords(instance.find<PasswordVerifier>()),
@@ -226,7 +226,7 @@ struct Requests {
   bool has_login() const { return passwords != nullptr && !user.empty() && !password.empty(); }
 
   void right_login() const {
-    if (has_login()) require_answer(log_in(passwords, user, password), of_login.principal);
+    if (has_login()) require_principal(log_in(passwords, user, password), of_login.principal);
   }
   void wrong_login() const {
     if (has_login()) require_refused(log_in(passwords, user, with_typing_error(password)));
@@ -235,7 +235,7 @@ struct Requests {
     if (passwords != nullptr) require_refused(log_in(passwords, kUnknownUser, kWrongPassword));
   }
   void right_token() const {
-    if (!token.empty()) require_answer(verify(tokens, token), of_token.principal);
+    if (!token.empty()) require_principal(verify(tokens, token), of_token.principal);
   }
   void wrong_token() const {
     if (tokens != nullptr)
@@ -245,12 +245,12 @@ struct Requests {
     if (issuer == nullptr || tokens == nullptr) return;
     const Principal principal{"user" + std::to_string(number), false, {}, 7};
     if (const AuthAnswer issued = issue(issuer, principal); issued.status.ok())
-      require_answer(verify(tokens, issued.text), principal);
+      require_principal(verify(tokens, issued.text), principal);
   }
-  static void require_answer(const AuthAnswer& answer, const Principal& expected) {
-    require_accepted(answer);
-    require(is_same(answer.principal, expected),
-            "it gave " + show(answer.principal) + ", not " + show(expected));
+  static void require_principal(const AuthAnswer& result, const Principal& expected) {
+    require_accepted(result);
+    require(is_same(result.principal, expected),
+            "it gave " + show(result.principal) + ", not " + show(expected));
   }
 
   PasswordVerifier* const passwords;
@@ -310,12 +310,12 @@ void check_unreadable_files(const Target& target) {
     requests.wrong_login();
     requests.unknown_login();
     requests.wrong_token();
-    for (const AuthAnswer& answer :
+    for (const AuthAnswer& result :
          {requests.has_login() ? log_in(requests.passwords, requests.user, requests.password) : AuthAnswer(),
           requests.token.empty() ? AuthAnswer() : verify(requests.tokens, requests.token)}) {
       require(code != Code::kIo ||
-                  (answer.status.code() != Code::kInvalid && answer.status.code() != Code::kNotFound),
-              "valid credentials got " + describe(answer.status) + "; that code says that they are at fault");
+                  (result.status.code() != Code::kInvalid && result.status.code() != Code::kNotFound),
+              "valid credentials got " + describe(result.status) + "; that code says that they are at fault");
     }
     step("valid credentials when the Files work again");
     instance.fail_files(Code::kOk);
@@ -373,8 +373,8 @@ Workloads credential_workloads(const Target& target, const Instance& instance) {
 }
 
 std::string credential_verdicts(const Target& target, const Instance& instance) {
-  const auto verdict = [](const AuthAnswer& answer) {
-    return (answer.status.ok() ? show(answer.principal) : plugin::code_name(answer.status.code())) + "; ";
+  const auto verdict = [](const AuthAnswer& result) {
+    return (result.status.ok() ? show(result.principal) : plugin::code_name(result.status.code())) + "; ";
   };
   std::string text;
   const std::string password = secret(target, "password");

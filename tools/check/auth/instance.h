@@ -68,7 +68,7 @@ inline std::string distinct_name(uint64_t number) { return distinct_text(number 
 using Workloads = std::vector<Workload>;
 Workloads credential_workloads(const Target& target, const Instance& instance);
 Workloads policy_workloads(const Target& target, const Instance& instance);
-// What the plugin says to the credentials and keys of the settings. Empty: there are none.
+// The plugin's verdicts on the credentials and keys of the settings. Empty: there are none.
 std::string credential_verdicts(const Target& target, const Instance& instance);
 std::string policy_verdicts(const Target& target, const Instance& instance);
 

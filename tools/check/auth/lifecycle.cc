@@ -16,7 +16,7 @@ std::string all_verdicts(const Target& target, const Instance& instance) {
   return verdicts;
 }
 
-// True: it could not read a file, and has said so.
+// True: it could not read a file, and has reported that.
 bool reload_without_files(const Instance& instance, plugin::AuthReload* reloader) {
   step("reload() while the host's Files fail");
   instance.fail_files(plugin::Code::kIo);

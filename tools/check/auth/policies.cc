@@ -29,9 +29,9 @@ Status call_on_loop(const char* method, const std::string& what, const std::func
 
 struct Sink final : plugin::PrincipalSink {
   void principal(const plugin::PrincipalInfo& info) noexcept override {
-    if (!answer) answer = host::AuthAnswer::of_principal(info);
+    if (!result) result = host::AuthAnswer::of_principal(info);
   }
-  std::optional<host::AuthAnswer> answer;
+  std::optional<host::AuthAnswer> result;
 };
 
 AuthAnswer identify(plugin::Identity* identity, const std::string& certificate_name, int64_t uid) {
@@ -49,18 +49,18 @@ AuthAnswer identify(plugin::Identity* identity, const std::string& certificate_n
   connection.limits = &limits;
   const std::string what =
       "identify() for the certificate name " + quote(certificate_name) + " and uid " + std::to_string(uid);
-  AuthAnswer answer;
+  AuthAnswer result;
   const Status outcome = call_on_loop("identify()", what, [&] {
     Sink sink;
     Status status = identity->identify(connection, &sink);
     if (!status.ok()) return status;
-    require(sink.answer.has_value(), "identify() returned ok without giving the sink a principal");
-    require(sink.answer->status.ok(), std::string("the plugin ") + sink.answer->status.text());
-    answer = *sink.answer;
+    require(sink.result.has_value(), "identify() returned ok without giving the sink a principal");
+    require(sink.result->status.ok(), std::string("the plugin ") + sink.result->status.text());
+    result = *sink.result;
     return status;
   });
-  answer.status = outcome;
-  return answer;
+  result.status = outcome;
+  return result;
 }
 
 void check_identity(const Target& target) {
@@ -94,9 +94,9 @@ AuthAnswer identify_by_uris(plugin::CertificateIdentity* identity, const std::ve
     return identity->identify(connection, {.uris = {views.data(), views.size()}, .chain = {&der, 1}}, &sink);
   }));
   if (!status.ok()) return AuthAnswer::of(status);
-  if (!sink.answer) fail("identify() returned ok without giving the sink a principal");
-  require(sink.answer->status.ok(), std::string("the plugin ") + sink.answer->status.text());
-  return *sink.answer;
+  if (!sink.result) fail("identify() returned ok without giving the sink a principal");
+  require(sink.result->status.ok(), std::string("the plugin ") + sink.result->status.text());
+  return *sink.result;
 }
 
 void check_certificates(const Target& target) {
@@ -115,9 +115,9 @@ void check_certificates(const Target& target) {
   if (uri.starts_with("spiffe:")) others.insert(others.end(), {{uri, foreign}, {foreign, uri}});
   const AuthAnswer guest = identify_by_uris(identity, {});
   for (const auto& uris : others) {
-    const AuthAnswer answer = identify_by_uris(identity, uris);
-    if (!answer.principal.groups.empty() && answer.principal.groups != guest.principal.groups)
-      require_refused(answer);
+    const AuthAnswer result = identify_by_uris(identity, uris);
+    if (!result.principal.groups.empty() && result.principal.groups != guest.principal.groups)
+      require_refused(result);
   }
 }
 
@@ -140,8 +140,8 @@ void check_valid_identity(const Target& target) {
     others.insert(others.end(), {{name + "x", -1}, {"x" + name, -1}, {name.substr(0, name.size() - 1), -1}});
   if (uid >= 0) others.emplace_back("", uid + 65536);
   for (const auto& [other_name, other_uid] : others) {
-    const AuthAnswer answer = identify(identity, other_name, other_uid);
-    require(!answer.status.ok() || !is_same(answer.principal, known.principal),
+    const AuthAnswer result = identify(identity, other_name, other_uid);
+    require(!result.status.ok() || !is_same(result.principal, known.principal),
             "the client was taken for " + show(known.principal));
     require_ok(identify(identity, name, uid).status, "identify() of the known client");
   }

@@ -19,36 +19,36 @@ using plugin::TokenIssuer;
 using plugin::TokenVerifier;
 using Clock = std::chrono::steady_clock;
 
-constexpr std::chrono::seconds kAnswerTimeout(5);  // the host's
+constexpr std::chrono::seconds kCompletionTimeout(5);  // the host's
 constexpr char kCredential[] = "the password or token";
 std::atomic<int> held_completions{0};
 
 // Shared by the check and the completion, which the plugin may keep for as long as it likes.
 class Outcome {
  public:
-  void answer(AuthAnswer answer, std::string fault) {
+  void complete(AuthAnswer result, std::string fault) {
     const std::lock_guard lock(mutex_);
-    if (answer_) return;  // the first one counts
-    answer_ = std::move(answer);
+    if (result_) return;  // the first one counts
+    result_ = std::move(result);
     fault_ = std::move(fault);
     if (fault_.empty() && Clock::now() > deadline_) fault_ = "answered after more than 5 s";
-    answered_.notify_all();
+    completed_.notify_all();
   }
 
   // Fails the check if the plugin has broken a rule of Completion.
   AuthAnswer wait() {
     std::unique_lock lock(mutex_);
-    if (!answered_.wait_until(lock, deadline_, [this] { return answer_.has_value(); }))
+    if (!completed_.wait_until(lock, deadline_, [this] { return result_.has_value(); }))
       fail("the plugin never completed the request: no answer within 5 s");
     if (!fault_.empty()) fail("the plugin " + fault_);
-    return *answer_;
+    return *result_;
   }
 
  private:
-  const Clock::time_point deadline_ = Clock::now() + kAnswerTimeout;
+  const Clock::time_point deadline_ = Clock::now() + kCompletionTimeout;
   std::mutex mutex_;
-  std::condition_variable answered_;
-  std::optional<AuthAnswer> answer_;
+  std::condition_variable completed_;
+  std::optional<AuthAnswer> result_;
   std::string fault_;
 };
 
@@ -63,7 +63,7 @@ class Recorder : public plugin::Counted<Interface>,
   }
   ~Recorder() override {
     --held_completions;
-    outcome_->answer({}, "never completed the request: it released it without an answer");
+    outcome_->complete({}, "never completed the request: it released it without an answer");
   }
   void* query(const char* id) noexcept final {
     if (std::string_view(id) == VerdictOptions::kId) return static_cast<VerdictOptions*>(this);
@@ -71,37 +71,37 @@ class Recorder : public plugin::Counted<Interface>,
   }
   uint64_t password_id() noexcept final { return password_id_; }
   void set_password_id(uint64_t id) noexcept final {
-    require(!has_answer_, "set_password_id() was called after the answer, when the host has used the number");
+    require(!has_result_, "set_password_id() was called after the answer, when the host has used the number");
     password_id_ = id;
   }
   void set_recheck() noexcept final {
-    require(!has_answer_, "set_recheck() was called after the answer, so the host would end no stream");
+    require(!has_result_, "set_recheck() was called after the answer, so the host would end no stream");
     needs_recheck_ = true;
   }
   bool needs_recheck() noexcept final { return needs_recheck_ = offers_recheck; }
   void remember_refusal() noexcept final {
-    require(!has_answer_, "remember_refusal() was called after the answer, when it has no effect");
+    require(!has_result_, "remember_refusal() was called after the answer, when it has no effect");
   }
   bool offers_recheck = false;
 
   void reject(const Status& why) noexcept final {
-    has_answer_ = true;
-    outcome_->answer(AuthAnswer::of(screened(why)), why.ok() ? "rejected with the status ok" : "");
+    has_result_ = true;
+    outcome_->complete(AuthAnswer::of(screened(why)), why.ok() ? "rejected with the status ok" : "");
   }
 
  protected:
-  // `answer` has an error if the host would refuse it.
-  void record(AuthAnswer answer) {
-    has_answer_ = true;
-    answer.principal.needs_recheck = needs_recheck_;
-    answer.principal.password_id = password_id_;
-    outcome_->answer(answer, answer.status.text());
+  // `result` has an error if the host would refuse it.
+  void record(AuthAnswer result) {
+    has_result_ = true;
+    result.principal.needs_recheck = needs_recheck_;
+    result.principal.password_id = password_id_;
+    outcome_->complete(result, result.status.text());
   }
 
  private:
   const std::shared_ptr<Outcome> outcome_;
   std::atomic<uint64_t> password_id_;
-  std::atomic<bool> has_answer_{false}, needs_recheck_{false};
+  std::atomic<bool> has_result_{false}, needs_recheck_{false};
 };
 
 struct PrincipalRecorder final : Recorder<plugin::Completion> {
@@ -129,10 +129,10 @@ AuthAnswer log_in(PasswordVerifier* verifier, const std::string& name, const std
   if (name.find(password) == std::string::npos) add_secret(password, kCredential);
   verifier->verify_password(Lender()(name), Lender()(password),
                             plugin::make<PrincipalRecorder>(outcome, 0).get());
-  AuthAnswer answer = outcome->wait();
-  require(!answer.status.ok() || answer.principal.external,
+  AuthAnswer result = outcome->wait();
+  require(!result.status.ok() || result.principal.external,
           "the plugin answered a login with a user of the cluster; the principal must be external");
-  return answer;
+  return result;
 }
 
 AuthAnswer verify(TokenVerifier* verifier, const std::string& token) {
@@ -174,18 +174,18 @@ bool is_same(const Principal& a, const Principal& b) {
   return a.name == b.name && a.external == b.external && std::ranges::is_permutation(a.groups, b.groups);
 }
 
-void require_refused(const AuthAnswer& answer) {
-  if (answer.status.ok()) fail("the plugin accepted it as " + show(answer.principal) + "; it must refuse it");
+void require_refused(const AuthAnswer& result) {
+  if (result.status.ok()) fail("the plugin accepted it as " + show(result.principal) + "; it must refuse it");
 }
 
-void require_accepted(const AuthAnswer& answer) {
-  if (!answer.status.ok()) fail("the plugin refused it with " + describe(answer.status));
+void require_accepted(const AuthAnswer& result) {
+  if (!result.status.ok()) fail("the plugin refused it with " + describe(result.status));
   const auto now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
-  require(answer.expires_unix_s == 0 || answer.expires_unix_s >= static_cast<uint64_t>(now),
+  require(result.expires_unix_s == 0 || result.expires_unix_s >= static_cast<uint64_t>(now),
           "expires_unix_s is in the past, so the host refuses the token; it counts seconds since 1970");
   // Such a number counts milliseconds or less, unless it is meant as "never".
   require(
-      answer.expires_unix_s < 1'000'000'000'000 || answer.expires_unix_s >= INT64_MAX,
+      result.expires_unix_s < 1'000'000'000'000 || result.expires_unix_s >= INT64_MAX,
       "expires_unix_s is 30,000 years away, so the host would never ask again; it counts seconds since 1970");
 }
 

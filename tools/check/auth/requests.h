@@ -1,4 +1,4 @@
-// One request to a verifier or an issuer, and its answer. Each function fails the check if the plugin breaks
+// One request to a verifier or an issuer, and its result. Each function fails the check if the plugin breaks
 // a rule of Completion, or gives a secret away. All are [thread-safe].
 #pragma once
 
@@ -13,7 +13,7 @@ inline constexpr char kUnknownUser[] = "quorate-check-nobody";
 inline constexpr char kWrongPassword[] = "Wrong-7f3a91c4e2";
 inline constexpr char kUnknownToken[] = "Zq4m8Xc1Vb7Nf0Lk2Jh5Gd9Sa3Pw6Ty8";
 
-// The answer has the number of PasswordBinding in principal.password_id.
+// The result has the number of PasswordBinding in principal.password_id.
 AuthAnswer log_in(plugin::PasswordVerifier* verifier, const std::string& name, const std::string& password);
 AuthAnswer verify(plugin::TokenVerifier* verifier, const std::string& token);
 AuthAnswer issue(plugin::TokenIssuer* issuer, const Principal& principal);
@@ -22,8 +22,8 @@ int count_held_completions();
 
 std::string show(Principal principal);
 bool is_same(const Principal& a, const Principal& b);
-void require_refused(const AuthAnswer& answer);
-void require_accepted(const AuthAnswer& answer);
+void require_refused(const AuthAnswer& result);
+void require_accepted(const AuthAnswer& result);
 
 // --NAME, or the first line of --NAME-file, which keeps a secret out of the process list.
 std::string secret(const Target& target, const std::string& name);

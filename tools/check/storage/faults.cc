@@ -44,13 +44,13 @@ struct Writer {
 bool scans_rightly(plugin::ReadView* view, uint32_t keyspace, bool reverse, const Model::Map& map) {
   std::vector<std::pair<std::string, std::string>> wanted(map.begin(), map.end());
   if (reverse) std::reverse(wanted.begin(), wanted.end());
-  Answers answers;
+  Answers sink;
   plugin::ScanOptions options;
   options.keyspace = keyspace;
   options.reverse = reverse ? 1 : 0;
-  const bool ok = view->scan(options, &answers).ok();
-  if (answers.entries.size() > wanted.size() || (ok && answers.entries.size() != wanted.size())) return false;
-  return std::equal(answers.entries.begin(), answers.entries.end(), wanted.begin(),
+  const bool ok = view->scan(options, &sink).ok();
+  if (sink.entries.size() > wanted.size() || (ok && sink.entries.size() != wanted.size())) return false;
+  return std::equal(sink.entries.begin(), sink.entries.end(), wanted.begin(),
                     [](const auto& entry, const auto& pair) {
                       return entry.key == pair.first && entry.value == pair.second;
                     });
@@ -189,10 +189,10 @@ std::string unnoticed_damage(Subject* subject, uint64_t seed, uint64_t batches) 
   for (uint32_t keyspace = 0; keyspace < kKeyspaces; ++keyspace) {
     const Model::Map& map = model.keyspace(keyspace);
     for (const auto& [key, value] : map) {
-      Answers answers;
-      const Status s = view->get(keyspace, bytes(key), &answers);
+      Answers sink;
+      const Status s = view->get(keyspace, bytes(key), &sink);
       if (s.code() == Code::kNotFound) return "get() returned not_found for a key that was written";
-      if (s.ok() && answers.entries.at(0).value != value) return "get() returned ok with a wrong value";
+      if (s.ok() && sink.entries.at(0).value != value) return "get() returned ok with a wrong value";
       if (!s.ok() && n < batches) return "the store went back to an earlier state that cannot be read";
     }
     for (const bool reverse : {false, true}) {

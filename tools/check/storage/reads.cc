@@ -28,14 +28,14 @@ Lookup lookup_in(const Model::Map& map) {
 
 Status checked_get(plugin::ReadView* view, uint32_t keyspace, const std::string& key,
                    const Lookup& expected) {
-  Answers answers;
-  Status status = view->get(keyspace, Lender()(key), &answers);
+  Answers sink;
+  Status status = view->get(keyspace, Lender()(key), &sink);
   if (!status.ok() && status.code() != Code::kNotFound) return status;
-  require(answers.entries.size() == (status.ok() ? 1 : 0),
+  require(sink.entries.size() == (status.ok() ? 1 : 0),
           "get() must call the sink once if the key exists, and otherwise not at all");
-  require(!status.ok() || (answers.entries[0].position == 0 && answers.entries[0].key == key),
+  require(!status.ok() || (sink.entries[0].position == 0 && sink.entries[0].key == key),
           "get() must report its key, at position 0");
-  require_value("get()", status.ok() ? answers.entries[0] : Answers::Entry{0, false, key, ""}, expected(key));
+  require_value("get()", status.ok() ? sink.entries[0] : Answers::Entry{0, false, key, ""}, expected(key));
   return {};
 }
 
@@ -45,12 +45,12 @@ Status checked_multi_get(plugin::ReadView* view, uint32_t keyspace, const std::v
   std::vector<plugin::ByteView> list;
   list.reserve(keys.size());
   for (const std::string& key : keys) list.push_back(lend(key));
-  Answers answers;
-  Status status = view->multi_get(keyspace, {list.data(), list.size()}, &answers);
-  require(status.ok() ? answers.entries.size() == keys.size() : answers.entries.size() <= keys.size(),
+  Answers sink;
+  Status status = view->multi_get(keyspace, {list.data(), list.size()}, &sink);
+  require(status.ok() ? sink.entries.size() == keys.size() : sink.entries.size() <= keys.size(),
           "multi_get() must call the sink once for each key, absent and repeated keys included");
-  for (size_t i = 0; i < answers.entries.size(); ++i) {
-    const Answers::Entry& entry = answers.entries[i];
+  for (size_t i = 0; i < sink.entries.size(); ++i) {
+    const Answers::Entry& entry = sink.entries[i];
     require(entry.position < keys.size() && entry.key == keys[entry.position] &&
                 (entry.position == i || !status.ok()),
             "multi_get() must report each key with its position, in the order of the list");
@@ -67,14 +67,14 @@ Status checked_scan(plugin::ReadView* view, const plugin::ScanOptions& options, 
     return std::string(options.reverse != 0 ? "a reverse" : "a") + " scan() from " + quote(begin) + " to " +
            (end.empty() ? "the last key" : quote(end));
   };
-  Answers answers;
-  answers.limit = limit;
-  Status status = view->scan(options, &answers);
-  require(answers.entries.size() <= limit, "scan() went on after the sink returned 0");
+  Answers sink;
+  sink.limit = limit;
+  Status status = view->scan(options, &sink);
+  require(sink.entries.size() <= limit, "scan() went on after the sink returned 0");
   auto low = expected.lower_bound(begin);
   auto high = end.empty() ? expected.end() : expected.lower_bound(std::max(begin, end));
-  for (size_t i = 0; i < answers.entries.size(); ++i) {
-    const Answers::Entry& entry = answers.entries[i];
+  for (size_t i = 0; i < sink.entries.size(); ++i) {
+    const Answers::Entry& entry = sink.entries[i];
     if (low == high)
       fail(call() + " returned " + quote(entry.key) + " too; the range includes `begin` and excludes `end`");
     const auto& [key, value] = options.reverse != 0 ? *--high : *low++;
@@ -84,8 +84,8 @@ Status checked_scan(plugin::ReadView* view, const plugin::ScanOptions& options, 
     require(entry.position == i, "scan() must number its entries from 0");
     require_value("scan()", entry, &value);
   }
-  if (status.ok() && low != high && answers.entries.size() < limit)
-    fail(call() + " returned ok after " + std::to_string(answers.entries.size()) + " entries, without " +
+  if (status.ok() && low != high && sink.entries.size() < limit)
+    fail(call() + " returned ok after " + std::to_string(sink.entries.size()) + " entries, without " +
          quote(options.reverse != 0 ? std::prev(high)->first : low->first));
   return status;
 }

@@ -1,5 +1,5 @@
 // Reads through a view, compared with what it must hold. Each returns an error of the engine to its caller,
-// and fails the check for a wrong answer, also for one that precedes an error.
+// and fails the check for a wrong result, also for one that precedes an error.
 #pragma once
 
 #include "tools/check/storage/storage_harness.h"

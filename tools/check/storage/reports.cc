@@ -1,4 +1,4 @@
-// What an engine says about itself: figures that must hold after a reopen, and texts that must have no
+// What an engine reports about itself: figures that must hold after a reopen, and texts that must have no
 // secret.
 #include <algorithm>
 
@@ -141,9 +141,9 @@ void check_stored_secrets(const Target& target) {
   step("writing, reading and compacting a value");
   for (const plugin::Mark mark : {1, 2}) subject.must_write({put}, mark);
   subject.must_sync(2);
-  Answers answers;
-  require_ok(subject.view()->get(kRecords, bytes(put.key), &answers), "get()");
-  require_ok(subject.view()->scan({}, &answers), "scan()");
+  Answers sink;
+  require_ok(subject.view()->get(kRecords, bytes(put.key), &sink), "get()");
+  require_ok(subject.view()->scan({}, &sink), "scan()");
   require_ok(subject.store()->compact(kRecords, {}, {}), "compact()");
   step("batches that are refused");
   (void)subject.write({put}, 1);

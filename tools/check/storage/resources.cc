@@ -53,10 +53,10 @@ void read_absent_key(Subject* subject, uint64_t number) {
   const std::string key = distinct_text(number), end = key + "x";
   const plugin::ByteView wanted = bytes(key);
   const Ref<plugin::ReadView> view = subject->view();
-  Answers answers;
-  require_code(view->get(kRecords, wanted, &answers), plugin::Code::kNotFound, "get() of an absent key");
-  require_ok(view->multi_get(kRecords, {&wanted, 1}, &answers), "multi_get()");
-  require_ok(view->scan({.begin = wanted, .end = bytes(end)}, &answers), "scan()");
+  Answers sink;
+  require_code(view->get(kRecords, wanted, &sink), plugin::Code::kNotFound, "get() of an absent key");
+  require_ok(view->multi_get(kRecords, {&wanted, 1}, &sink), "multi_get()");
+  require_ok(view->scan({.begin = wanted, .end = bytes(end)}, &sink), "scan()");
 }
 
 // Fills keyspace 0 with values that do not compress, and deletes them all. Returns the bytes on the disk in

@@ -1,9 +1,9 @@
-// Lives of a store, one after the other on the same disk, with each fault during each call.
+// Incarnations of a store, one after the other on the same disk, with each fault during each call.
 #include <algorithm>
 #include <thread>
 
 #include "tools/check/storage/checks.h"
-#include "tools/check/storage/life.h"
+#include "tools/check/storage/incarnation.h"
 #include "tools/check/storage/scratch_disk.h"
 
 namespace quorate::check {
@@ -14,7 +14,7 @@ using test::FileOp;
 using test::PowerCut;
 
 constexpr uint64_t kHistoryBatches = 120;
-constexpr uint64_t kBatchesPerLife = 40;  // at most
+constexpr uint64_t kBatchesPerIncarnation = 40;  // at most
 constexpr uint64_t kEnoughSpace = uint64_t{1} << 40;
 
 struct DiskFault {
@@ -48,8 +48,8 @@ std::vector<DiskFault> plan_faults(Code code, std::mt19937_64& random) {
   return faults;
 }
 
-// Sits in a simulated disk during one life. It delays operations so that calls overlap, injects the fault,
-// and copies the disk at some moments, to cut the power of the copies later.
+// Sits in a simulated disk during one incarnation. It delays operations so that calls overlap, injects the
+// fault, and copies the disk at some moments, to cut the power of the copies later.
 class Saboteur {
  public:
   struct Copy {
@@ -58,10 +58,11 @@ class Saboteur {
     std::string moment;
   };
 
-  Saboteur(FaultFiles* files, Life* life, const Progress* progress, const DiskFault& fault, uint64_t seed)
-      : files_(*files), life_(*life), progress_(*progress), fault_(fault), random_(seed) {
+  Saboteur(FaultFiles* files, Incarnation* incarnation, const Progress* progress, const DiskFault& fault,
+           uint64_t seed)
+      : files_(*files), incarnation_(*incarnation), progress_(*progress), fault_(fault), random_(seed) {
     files_.set_hook([this](FileOp op, const std::string& path) { before(op, path); });
-    life_.after_report = [this] { maybe_copy("within on_durable()"); };
+    incarnation_.after_report = [this] { maybe_copy("within on_durable()"); };
   }
   ~Saboteur() { files_.set_hook(nullptr); }
 
@@ -74,7 +75,7 @@ class Saboteur {
   }
 
   void before(FileOp op, const std::string& path) {
-    const StoreCall call = Life::call_of_thread();
+    const StoreCall call = Incarnation::call_of_thread();
     const bool reads = op == FileOp::kRead || op == FileOp::kList || op == FileOp::kStat;
     const std::string what = test::file_op_name(op) + (" of " + path.substr(path.rfind('/') + 1));
     if (!reads && op != FileOp::kWrite) {
@@ -82,26 +83,26 @@ class Saboteur {
         std::this_thread::sleep_for(std::chrono::microseconds(100));
       maybe_copy("before the " + what);
     }
-    require(!life_.is_closed(), "the engine used the disk after close() had returned");
+    require(!incarnation_.is_closed(), "the engine used the disk after close() had returned");
     const bool needs_descriptor = op == FileOp::kOpen || op == FileOp::kList || op == FileOp::kSyncDir;
     if (fault_.kind == DiskFault::kNone || (fault_.code == Code::kBusy && !needs_descriptor) ||
         (fault_.code == Code::kNoSpace && (reads || op == FileOp::kOpen || op == FileOp::kSync)))
       return;
     const bool is_background = call == StoreCall::kNone;
-    if (is_background ? fault_.during == StoreCall::kRead || !life_.is_running(fault_.during)
+    if (is_background ? fault_.during == StoreCall::kRead || !incarnation_.is_running(fault_.during)
                       : call != fault_.during)
       return;
     if (++operations_ != fault_.nth) return;
     trace(fault_.text() + ", at the " + what);
     if (fault_.kind == DiskFault::kPowerCut) {
-      life_.expect_any_error();
+      incarnation_.expect_any_error();
       files_.fail_power_at(1);
     } else if (fault_.kind == DiskFault::kFullDisk) {
-      life_.expect_errors(Code::kNoSpace, false);
+      incarnation_.expect_errors(Code::kNoSpace, false);
       files_.set_quota(files_.used());
     } else {
-      life_.expect_errors(fault_.code, reads || op == FileOp::kOpen);
-      if (is_background) life_.expect_report();
+      incarnation_.expect_errors(fault_.code, reads || op == FileOp::kOpen);
+      if (is_background) incarnation_.expect_report();
       files_.fail({op, path, 1, false, fault_.code});
     }
   }
@@ -115,7 +116,7 @@ class Saboteur {
   }
 
   FaultFiles& files_;
-  Life& life_;
+  Incarnation& incarnation_;
   const Progress& progress_;
   const DiskFault fault_;
   std::atomic<uint64_t> operations_{0};
@@ -123,7 +124,7 @@ class Saboteur {
   std::mt19937_64 random_;
 };
 
-// A store through its lives. It is replaced by a new one before the history is used up.
+// A store through its incarnations. It is replaced by a new one before the history is used up.
 class Lineage {
  public:
   Lineage(const Target& target, uint64_t seed, std::function<Disk()> make_disk)
@@ -135,13 +136,13 @@ class Lineage {
 
   void live(const DiskFault& fault) {
     prepare(fault);
-    Life life(target_, history_, disk_, &progress_, random_());
-    if (!target_.declares(plugin::kCapVolatile) && random_() % 3 == 0) life.look_read_only();
-    if (!disk_.files) return life.run();
+    Incarnation incarnation(target_, history_, disk_, &progress_, random_());
+    if (!target_.declares(plugin::kCapVolatile) && random_() % 3 == 0) incarnation.look_read_only();
+    if (!disk_.files) return incarnation.run();
     std::vector<Saboteur::Copy> copies;
     {
-      Saboteur saboteur(disk_.files.get(), &life, &progress_, fault, random_());
-      life.run(fault.during);
+      Saboteur saboteur(disk_.files.get(), &incarnation, &progress_, fault, random_());
+      incarnation.run(fault.during);
       if (random_() % 4 == 0)
         std::this_thread::sleep_for(std::chrono::milliseconds(1));  // for a thread that is left
       copies = std::move(saboteur.copies);
@@ -164,14 +165,14 @@ class Lineage {
     prepare(fault);
     const uint64_t seed = random_(), delay_us = random_() % (uint64_t{100} << random_() % 6);
     run_victim([&] {
-      Life life(target_, history_, disk_, &progress_, seed);
-      life.look_read_only();
+      Incarnation incarnation(target_, history_, disk_, &progress_, seed);
+      incarnation.look_read_only();
       std::atomic<uint64_t> calls{0};
-      life.before_call = [&](StoreCall call) {
+      incarnation.before_call = [&](StoreCall call) {
         if (call != fault.during || ++calls != fault.nth) return;
         trace(fault.text());
         if (fault.kind == DiskFault::kFullDisk) {
-          life.expect_errors(Code::kNoSpace, false);
+          incarnation.expect_errors(Code::kNoSpace, false);
           return scratch->fill(delay_us % 3 * 8192);
         }
         std::thread([delay_us] {
@@ -179,13 +180,13 @@ class Lineage {
           die();
         }).detach();
       };
-      life.run(fault.during);
+      incarnation.run(fault.during);
     });
     scratch->free_space();
     if (fault.kind == DiskFault::kPowerCut) scratch->cut_power();
   }
 
-  // Checks what the last life has left.
+  // Checks what the last incarnation has left.
   void finish() {
     if (disk_.directory.empty() || target_.declares(plugin::kCapVolatile)) return;
     const auto look = [&] {
@@ -200,14 +201,14 @@ class Lineage {
 
  private:
   void prepare(const DiskFault& fault) {
-    if (disk_.directory.empty() || progress_.started + kBatchesPerLife > kHistoryBatches ||
+    if (disk_.directory.empty() || progress_.started + kBatchesPerIncarnation > kHistoryBatches ||
         target_.declares(plugin::kCapVolatile)) {
       finish();
       disk_ = make_disk_();
       progress_.started = progress_.acknowledged = progress_.reported = 0;
       trace("a new store");
     }
-    step("sequence " + std::to_string(seed_) + ", life " + std::to_string(++lives_) + ", with " +
+    step("sequence " + std::to_string(seed_) + ", life " + std::to_string(++incarnations_) + ", with " +
          fault.text());
   }
 
@@ -231,7 +232,7 @@ class Lineage {
   const std::function<Disk()> make_disk_;
   Disk disk_;
   Progress& progress_ = new_progress();
-  uint64_t lives_ = 0;
+  uint64_t incarnations_ = 0;
 };
 
 }  // namespace
@@ -239,7 +240,7 @@ class Lineage {
 void check_sequences(const Target& target) {
   in_parallel(target.thorough ? 40 : 4, [&](uint64_t index) {
     Lineage lineage(target, target.seed_of(index), [&] { return new_disk(target); });
-    for (int life = 0; life < 4; ++life) lineage.live({});
+    for (int incarnation = 0; incarnation < 4; ++incarnation) lineage.live({});
     lineage.finish();
     return true;
   });

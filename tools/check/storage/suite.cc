@@ -15,12 +15,12 @@ using plugin::WriteKind;
 
 void require_get(plugin::ReadView* view, uint32_t keyspace, const std::string& key,
                  const std::string& value) {
-  Answers answers;
+  Answers sink;
   const std::string call = "get() of " + quote(key);
-  require_ok(view->get(keyspace, bytes(key), &answers), call);
-  require(answers.entries.size() == 1, call + " must call the sink once");
-  require(answers.entries[0].value == value,
-          call + " returned " + quote(answers.entries[0].value) + ", not " + quote(value));
+  require_ok(view->get(keyspace, bytes(key), &sink), call);
+  require(sink.entries.size() == 1, call + " must call the sink once");
+  require(sink.entries[0].value == value,
+          call + " returned " + quote(sink.entries[0].value) + ", not " + quote(value));
 }
 
 void check_create(const Target& target) {
@@ -69,8 +69,8 @@ void check_reads(const Target& target) {
     require_get(view.get(), 0, "k", "zero");
     require_get(view.get(), 1, "k", "one");
     require_get(view.get(), 2, "", "");
-    Answers answers;
-    require_code(view->get(2, bytes("gone"), &answers), Code::kNotFound, "get() of a deleted key");
+    Answers sink;
+    require_code(view->get(2, bytes("gone"), &sink), Code::kNotFound, "get() of a deleted key");
   };
   step("reading a batch whose operations must apply in order, in separate keyspaces");
   require_first_batch();
@@ -100,11 +100,11 @@ void check_large_entries(const Target& target) {
   const Ref<plugin::ReadView> view = subject.view();
   for (const Change& change : batch) require_get(view.get(), 1, change.key, change.value);
   require_contents(view.get(), model, "in a scan()");
-  Answers answers;
+  Answers sink;
   plugin::ScanOptions options;
   options.keyspace = 1;
-  require_ok(view->scan(options, &answers), "scan()");
-  require(std::ranges::is_sorted(answers.entries, {}, &Answers::Entry::key),
+  require_ok(view->scan(options, &sink), "scan()");
+  require(std::ranges::is_sorted(sink.entries, {}, &Answers::Entry::key),
           "scan() returned long keys with a common prefix out of order");
 }
 
@@ -182,13 +182,12 @@ void check_misuse(const Target& target) {
   Model model;
   model.put(0, "k", "v");
   require_contents(view.get(), model, "a batch is torn: write() refused it, but applied a part");
-  Answers answers;
+  Answers sink;
   plugin::ScanOptions scan;
   scan.keyspace = kKeyspaces;
-  require_code(view->get(kKeyspaces, bytes("k"), &answers), Code::kInvalid, "get() in an unknown keyspace");
-  require_code(view->multi_get(kKeyspaces, {}, &answers), Code::kInvalid,
-               "multi_get() in an unknown keyspace");
-  require_code(view->scan(scan, &answers), Code::kInvalid, "scan() in an unknown keyspace");
+  require_code(view->get(kKeyspaces, bytes("k"), &sink), Code::kInvalid, "get() in an unknown keyspace");
+  require_code(view->multi_get(kKeyspaces, {}, &sink), Code::kInvalid, "multi_get() in an unknown keyspace");
+  require_code(view->scan(scan, &sink), Code::kInvalid, "scan() in an unknown keyspace");
   require_ok(subject.write({{WriteKind::kPut, 0, "k", "w"}}, 6), "write() after a refused batch");
   require_ok(subject.write({{WriteKind::kPut, 0, "k", "v"}}, 6), "write() with the mark of the last one");
   subject.must_sync(6);
@@ -221,12 +220,12 @@ void check_close(const Target& target) {
   const auto store = Ref<plugin::Store>::share(subject.store());
   subject.must_close();
   step("using a store and its view after close()");
-  Answers answers;
+  Answers sink;
   const plugin::ByteView key("k", 1);
-  require_code(view->get(0, key, &answers), Code::kViewExpired, "get()");
-  require_code(view->multi_get(0, {&key, 1}, &answers), Code::kViewExpired, "multi_get()");
-  require_code(view->scan({}, &answers), Code::kViewExpired, "scan()");
-  require(answers.entries.empty(), "an expired view called the sink");
+  require_code(view->get(0, key, &sink), Code::kViewExpired, "get()");
+  require_code(view->multi_get(0, {&key, 1}, &sink), Code::kViewExpired, "multi_get()");
+  require_code(view->scan({}, &sink), Code::kViewExpired, "scan()");
+  require(sink.entries.empty(), "an expired view called the sink");
   require(view->mark() == 1, "the view's mark() must stay that of the last batch before it");
   require_code(store->write({}, 2), Code::kInvalid, "write()");
   require_code(store->sync(1), Code::kInvalid, "sync()");
@@ -235,7 +234,7 @@ void check_close(const Target& target) {
   require_code(store->new_read_view(late.out()), Code::kInvalid, "new_read_view()");
   require_ok(store->close(), "a second close()");
   subject.must_open();
-  require_code(view->get(0, key, &answers), Code::kViewExpired, "get() after the directory was opened again");
+  require_code(view->get(0, key, &sink), Code::kViewExpired, "get() after the directory was opened again");
   struct Ignored final : plugin::StatisticsSink {
     void statistic(plugin::ByteView, plugin::ByteView) noexcept override {}
   } ignored;

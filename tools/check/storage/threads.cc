@@ -24,15 +24,15 @@ Batch round_of(uint64_t i) {
 void read_once(Subject* subject, uint64_t written) {
   const Ref<plugin::ReadView> view = subject->view();
   require(view->mark() >= written, "a new view's mark() is below that of a write() that had returned");
-  Answers answers;
+  Answers sink;
   plugin::ScanOptions options;
   options.begin = {"k", 1};
   options.end = {"l", 1};
   for (options.keyspace = 0; options.keyspace < kKeyspaces; ++options.keyspace)
-    require_ok(view->scan(options, &answers), "scan()");
-  require(answers.entries.size() == kKeysOfRound, "a view lacks keys that every batch writes");
-  const std::string& batch = answers.entries[0].value;
-  for (const Answers::Entry& entry : answers.entries) {
+    require_ok(view->scan(options, &sink), "scan()");
+  require(sink.entries.size() == kKeysOfRound, "a view lacks keys that every batch writes");
+  const std::string& batch = sink.entries[0].value;
+  for (const Answers::Entry& entry : sink.entries) {
     if (entry.value != batch)
       fail("a batch is torn: one view shows keys of batch " + quote(batch) + " and of " + quote(entry.value));
   }
@@ -120,11 +120,11 @@ void check_close_under_views(const Target& target) {
     for (std::jthread& reader : readers) {
       reader = std::jthread([&running, view = subject.view()] {
         for (++running;;) {
-          Answers answers;
-          const plugin::Status status = view->scan({}, &answers);
+          Answers sink;
+          const plugin::Status status = view->scan({}, &sink);
           if (status.code() == plugin::Code::kViewExpired) return;
           require_ok(status, "scan()");
-          require(answers.entries.size() >= 4, "scan() returned ok with a part of its range");
+          require(sink.entries.size() >= 4, "scan() returned ok with a part of its range");
         }
       });
     }

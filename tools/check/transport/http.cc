@@ -15,7 +15,7 @@ std::string head_with(const std::string& fields) {
 
 bool has(const std::string& text, std::string_view part) { return text.find(part) != std::string::npos; }
 
-// A server that has received `request`, and has not answered.
+// A server that has received `request`, and has not responded.
 struct Exchange {
   Exchange(const Plugin& transport, std::string_view request, const Ends& ends = {},
            std::function<void(Call&)> after_call = {})
@@ -115,7 +115,7 @@ void check_bodies(const Plugin& transport) {
   require(exchange.response().starts_with("http/1.1 413"), "the response must have the status 413");
 }
 
-// The key and its answer are those of RFC 6455.
+// The key and its accept value are those of RFC 6455.
 void check_websocket(const Plugin& transport) {
   step("a WebSocket");
   Exchange exchange(

@@ -70,9 +70,9 @@ void check_zeros(const Target& target) {
   step("a keepalive_timeout_ns of 0, which means never");
   ends.server_limits.keepalive_interval_ns = kSecond;
   ends.server_limits.keepalive_timeout_ns = 0;
-  Loopback patient(target, ends);
-  patient.server.socket->advance(100 * kSecond);
-  require(patient.server.socket->is_open(), "the connection was closed");
+  Loopback without_timeout(target, ends);
+  without_timeout.server.socket->advance(100 * kSecond);
+  require(without_timeout.server.socket->is_open(), "the connection was closed");
 }
 
 void check_silence_while_sending(const Target& target, const Ends& ends, bool server_sends,

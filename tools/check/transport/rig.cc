@@ -260,7 +260,7 @@ plugin::Buffer Call::tracked_copy(std::string_view bytes) {
   return {tracked, tracked->bytes.data, tracked->bytes.size};
 }
 
-void Call::let_go() {
+void Call::release_writer() {
   server.reset();
   client.reset();
   http.reset();
@@ -316,7 +316,7 @@ void Endpoint::reset() {
 void Endpoint::forget_calls() {
   for (const Ref<Call>& call : calls) {
     require(call->ended, "a call got no on_end()");
-    call->let_go();
+    call->release_writer();
     call->disown();
   }
   calls.clear();
@@ -451,7 +451,7 @@ Call* Client::try_open() {
   Ref<Call> call = plugin::make<Call>();
   if (session_->open_call({.method = as_bytes(kMethod)}, call.get(), call->client.out()).ok())
     return calls.emplace_back(std::move(call)).get();
-  call->let_go();
+  call->release_writer();
   call->disown();
   return nullptr;
 }

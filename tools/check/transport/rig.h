@@ -124,7 +124,7 @@ class Call final : public Shared<plugin::HttpReader> {
   plugin::Writer* writer() const;
   uint64_t credit() const { return credit_; }
   // Releases the writer of a call that has ended. Fails the check if the plugin still holds anything of it.
-  void let_go();
+  void release_writer();
 
   // One of them is set.
   plugin::Ref<plugin::ServerWriter> server;

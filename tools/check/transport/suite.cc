@@ -131,7 +131,7 @@ void check_resets(const Target& target) {
       server.feed(std::string_view(sample).substr(0, size));
       if (!shuts_down) continue;
       server.socket->end_input();
-      // It may still answer a complete request.
+      // It may still respond to a complete request.
       if (!server.calls.empty() && server.calls[0]->half_closed) server.calls[0]->finish();
       server.socket->advance(60 * kSecond);
       require(!server.socket->is_open(), "the session never closes the connection");

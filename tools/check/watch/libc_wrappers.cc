@@ -1,7 +1,7 @@
-// Replaces the functions of libc that may block, to tell blocking.h of each call. Unlike seccomp and ptrace,
-// this works in any container and under qemu-user. It does not see the raw system calls of an allocator, a
-// sanitizer or Go's scheduler, which are not the plugin's fault. Only the checker's executable links this
-// file.
+// Replaces the functions of libc that may block, to notify blocking.h of each call. Unlike seccomp and
+// ptrace, this works in any container and under qemu-user. It does not see the raw system calls of an
+// allocator, a sanitizer or Go's scheduler, which are not the plugin's fault. Only the checker's executable
+// links this file.
 #include <arpa/inet.h>
 #include <dlfcn.h>
 #include <fcntl.h>

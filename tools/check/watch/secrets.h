@@ -1,4 +1,4 @@
-// Watches what a plugin says for the secrets that it was given, in every check. All is [thread-safe].
+// Watches a plugin's output for the secrets that it was given, in every check. All is [thread-safe].
 #pragma once
 
 #include "tools/check/suite.h"

@@ -21,7 +21,7 @@ std::atomic<bool> is_enabled{false};
 std::atomic<int> pauses{0};
 thread_local bool is_watchdog = false;
 
-// The context switches of all other threads. Empty: one of them is not asleep, or the system does not tell.
+// The context switches of all other threads. Empty: one of them is not asleep, or the system has no count.
 std::string switches_of_sleeping_threads() {
   const std::filesystem::path tasks = "/proc/self/task";
   std::string switches;

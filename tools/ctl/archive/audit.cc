@@ -52,9 +52,9 @@ void Audit::check_chain(const Environment& env, const Timeline& listed, uint64_t
     if (std::exchange(previous_, header.id) != header.previous)
       throw env.archive.bad_object(header.name, "it does not follow the object before it");
   }
-  for (uint64_t i = 0; i < std::min(kWholeFiles, end - first_); ++i, ++turn_) {
-    if (turn_ >= end - first_) turn_ = 0;
-    read(first_ + turn_, [](std::string_view) {});
+  for (uint64_t i = 0; i < std::min(kWholeFiles, end - first_); ++i, ++next_whole_) {
+    if (next_whole_ >= end - first_) next_whole_ = 0;
+    read(first_ + next_whole_, [](std::string_view) {});
   }
 }
 

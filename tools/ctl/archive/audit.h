@@ -9,7 +9,7 @@ namespace quorate::ctl::archive {
 struct Restorable {
   int64_t current_ns = 0, revision = 0, snapshot_time_ns = 0;
 
-  // Throws Failure if the store does not answer.
+  // Throws Failure if the store does not respond.
   static Restorable find(const Environment& env, const std::vector<Timeline>& timelines, uint64_t cluster_id);
   void publish(Progress& progress) const;
 };
@@ -29,7 +29,7 @@ class Audit {
     // Another agent has started a later timeline and left it, so a restore would not choose this one.
     bool is_shadowed = false;
   };
-  // The change files before `end` have been stored. Throws Failure if the store does not answer.
+  // The change files before `end` have been stored. Throws Failure if the store does not respond.
   Findings run(const Environment& env, uint64_t end, uint64_t cluster_id);
   const Header& snapshot() const { return snapshot_; }
 
@@ -42,7 +42,7 @@ class Audit {
   const Timeline timeline_;
   const uint64_t first_;
   const Header snapshot_;
-  uint64_t next_header_ = first_, turn_ = 0;
+  uint64_t next_header_ = first_, next_whole_ = 0;
   int64_t runs_until_snapshot_ = 0;
   std::string previous_ = snapshot_.previous;
 };

@@ -24,7 +24,7 @@ void LeaseTracker::note_list(std::vector<int64_t> ids) {
 
 void LeaseTracker::collect() {
   std::vector<int64_t> ttls(asked_.size(), -1);
-  env_.attempt("cannot look the leases up", [&] { ttls = answers_.get(); });
+  env_.attempt("cannot look the leases up", [&] { ttls = lookup_.get(); });
   for (size_t i = 0; i < ttls.size(); ++i) {
     const int64_t id = asked_[i];
     listed_.erase(id);
@@ -42,19 +42,19 @@ void LeaseTracker::collect() {
 
 void LeaseTracker::advance() {
   constexpr size_t kRound = 1024;
-  if (is_ready(answers_)) collect();
-  if (answers_.valid() || env_.clock.steady_ns() < retry_at_) return;
+  if (is_ready(lookup_)) collect();
+  if (lookup_.valid() || env_.clock.steady_ns() < retry_at_) return;
   knows_first_list_ |= has_list_ && listed_.empty();
   asked_for_used_ = !used_.empty();
   for (Ids* ids : {&used_, &listed_})
     while (!ids->empty() && asked_.size() < kRound) asked_.push_back(ids->extract(ids->begin()).value());
-  if (!asked_.empty()) answers_ = std::async(env_.launch, [this] { return source_.granted_ttls(asked_); });
+  if (!asked_.empty()) lookup_ = std::async(env_.launch, [this] { return source_.granted_ttls(asked_); });
 }
 
 void LeaseTracker::drain() {
   const int64_t deadline = env_.clock.steady_ns() + 2 * kSecond;
-  for (advance(); answers_.valid() && env_.clock.steady_ns() < deadline; advance())
-    answers_.wait_for(std::chrono::milliseconds(20));
+  for (advance(); lookup_.valid() && env_.clock.steady_ns() < deadline; advance())
+    lookup_.wait_for(std::chrono::milliseconds(20));
 }
 
 bool LeaseTracker::take(backup::ChangeBatch& batch) {

@@ -43,7 +43,7 @@ class LeaseTracker {
   int64_t retry_at_ = 0;
   std::vector<int64_t> asked_;
   bool asked_for_used_ = false;
-  std::future<std::vector<int64_t>> answers_;  // last: its thread reads asked_
+  std::future<std::vector<int64_t>> lookup_;  // last: its thread reads asked_
 };
 
 }  // namespace quorate::ctl::archive

@@ -11,7 +11,7 @@
 
 namespace quorate::ctl::archive {
 
-// An object is missing, damaged or foreign, unlike a store that does not answer.
+// An object is missing, damaged or foreign, unlike a store that does not respond.
 struct BadObject : Failure {
   explicit BadObject(const std::string& message) : Failure(kError, message) {}
 };

@@ -94,7 +94,7 @@ void Recorder::tick() {
                         !batch.granted.empty() || !batch.ended.empty() || batch.all_leases || batch.auth ||
                         last_.source_auth != known_auth ||
                         (!queued_members_.empty() && members_ != queued_members_);
-  // An empty file shows a restore that nothing has changed, and another agent that this one lives.
+  // An empty file shows a restore that nothing has changed, and another agent that this one is alive.
   const bool is_due = is_last ? has_matched_ : polled && (must_write_ || steady_ns() >= heartbeat_at_);
   // A snapshot is named after the next change file, so each gets a new one before it.
   if (has_news || is_due || wants_snapshot) enqueue(std::move(batch));
@@ -144,7 +144,7 @@ bool Recorder::check_compaction(const Poll& poll, backup::ChangeBatch& batch) {
   return true;
 }
 
-// The polls tell which revisions came late, and up to what time the backup is complete.
+// The polls show which revisions came late, and up to what time the backup is complete.
 void Recorder::match_polls(backup::ChangeBatch& batch, bool has_all_ttls) {
   const int64_t was_current_ns = last_.current_ns;
   const auto complete = [&](const Poll& poll) {

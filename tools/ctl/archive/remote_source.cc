@@ -86,7 +86,7 @@ class RemoteFollower final : public Follower {
   // response that was too large to receive.
   bool needs_fragments_ = false;
   std::mutex mutex_;  // guards the rest
-  std::condition_variable_any has_room_;
+  std::condition_variable_any below_limit_;
   backup::ChangeAssembler assembler_;
   std::vector<LeaseUse> leases_;
   State state_;
@@ -196,7 +196,7 @@ std::vector<backup::Member> RemoteSource::members() const {
   return members;
 }
 
-// The API tells one TTL in a call, so many calls are in flight at once.
+// The API returns one TTL in a call, so many calls are in flight at once.
 std::vector<int64_t> RemoteSource::granted_ttls(std::span<const int64_t> leases) const {
   constexpr size_t kMaxThreads = 64, kCallsPerThread = 4;
   std::vector<int64_t> ttls(leases.size(), -1);
@@ -259,7 +259,7 @@ Follower::State RemoteFollower::state() {
 
 backup::ChangeBatch RemoteFollower::take(std::string* digests) {
   const std::lock_guard lock(mutex_);
-  has_room_.notify_all();
+  below_limit_.notify_all();
   *digests = assembler_.digests();
   return assembler_.take();
 }
@@ -298,7 +298,7 @@ void RemoteFollower::run(const std::stop_token& stop) {
     if (std::exchange(must_reconnect_, false)) continue;
     state_.is_failing = true;
     link_.log.warn("cannot follow the source; retrying", failure);
-    has_room_.wait_for(lock, stop, pause, [] { return false; });
+    below_limit_.wait_for(lock, stop, pause, [] { return false; });
     pause = std::min(2 * pause, kMaxPause);
   }
 }
@@ -328,7 +328,7 @@ void RemoteFollower::read(client::Stream& stream, const std::stop_token& stop) {
       throw Failure(kError, "--endpoints names members of two clusters");
     const int64_t now = link_.clock.now_ns();
     std::unique_lock lock(mutex_);
-    if (!has_room_.wait(lock, stop, [this] { return assembler_.bytes() < kMaxBytes; })) return;
+    if (!below_limit_.wait(lock, stop, [this] { return assembler_.bytes() < kMaxBytes; })) return;
     plugin::Status status;
     for (mvccpb::Event& event : *response.mutable_events()) {
       mvccpb::KeyValue& kv = *event.mutable_kv();

@@ -90,7 +90,7 @@ struct S3Client::Transfer {
     if (std::exchange(transfer.moved, down + up) != down + up) transfer.moved_at = Clock::now();
     const bool joins_parts = transfer.request.result != nullptr && !transfer.request.body.empty();
     const auto limit =
-        transfer.client.is_stopping_ ? 3000ms : transfer.client.options_.patience * (joins_parts ? 10 : 1);
+        transfer.client.is_stopping_ ? 3000ms : transfer.client.options_.timeout * (joins_parts ? 10 : 1);
     return Clock::now() - transfer.moved_at > limit ? 1 : 0;
   }
 };
@@ -212,7 +212,7 @@ void S3Client::perform(Transfer& transfer) {
 
   reply.status = curl.status();
   reply.etag = transfer.header("ETag");
-  if (reply.status != 0) has_answered_ = true;
+  if (reply.status != 0) has_responded_ = true;
   long connections = 0;
   curl_off_t connect_us = 0;
   curl_easy_getinfo(curl.handle(), CURLINFO_NUM_CONNECTS, &connections);
@@ -262,9 +262,9 @@ S3Reply S3Client::send(const S3Request& request) {
     if (can_correct(transfer) && !std::exchange(was_corrected, true)) continue;
     if (!transfer.is_cut_off && !is_transient(reply)) break;
     if (transfer.delivered != delivered) failures = 0;
-    if (failures++ == 0) deadline = Clock::now() + options_.patience;
-    // A server that has never answered is more likely a wrong address.
-    if (Clock::now() >= deadline || (failures == 3 && !has_answered_)) break;
+    if (failures++ == 0) deadline = Clock::now() + options_.timeout;
+    // A server that has never responded is more likely a wrong address.
+    if (Clock::now() >= deadline || (failures == 3 && !has_responded_)) break;
     const auto half = 50ms * (1 << std::min(failures - 1, 5));
     const std::chrono::seconds asked(
         std::min<uint64_t>(to_uint(transfer.header("Retry-After")).value_or(0), 60));

@@ -55,7 +55,7 @@ class S3Client {
 
   const S3Options options_;
   CredentialSource credentials_{options_};
-  std::atomic<bool> is_stopping_ = false, has_answered_ = false;
+  std::atomic<bool> is_stopping_ = false, has_responded_ = false;
   std::atomic<int64_t> clock_offset_ = 0;  // of the server's clock, in seconds
   // For the look-up, the connection and TLS: twice what they last took, or were given in vain.
   std::atomic<long> connect_seconds_ = kMinConnectSeconds;

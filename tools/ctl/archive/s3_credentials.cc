@@ -77,7 +77,7 @@ std::string fetch_credentials(tools::Curl& curl, bool* was_slow, const std::stri
           (error.empty() ? body : error + ": " + xml.get("ErrorResponse.Error.Message", "")).substr(0, 300));
   if (status >= 500 || status == 429 || error == "Throttling" || error == "IDPCommunicationError")
     throw CredentialsUnavailable(text);
-  // Amazon also says this while it cannot fetch the issuer's keys.
+  // Amazon also returns this while it cannot fetch the issuer's keys.
   if (error == "InvalidIdentityToken") throw CredentialsUnavailable(text + cure);
   throw Failure(kError, text + cure);
 }
@@ -124,10 +124,10 @@ Credentials CredentialSource::get() {
     if (current_.id.empty() || current_.secret.empty() || expiry.empty())
       throw Failure(kError, "the response for " + current_.origin + " holds no credentials");
     // Bounded, because this machine's clock may be wrong.
-    const std::chrono::nanoseconds life(
+    const std::chrono::nanoseconds lifetime(
         std::clamp(parse_time(expiry, 0) - now_ns(), 60 * kSecond, 3600 * kSecond));
-    renew_at_ = now + life / 2;
-    expires_at_ = now + life;
+    renew_at_ = now + lifetime / 2;
+    expires_at_ = now + lifetime;
   } catch (const Failure&) {
     current_ = before;
     if (now >= expires_at_) throw;

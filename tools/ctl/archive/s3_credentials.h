@@ -13,7 +13,7 @@ struct Credentials {
   std::string origin{};  // for messages
 };
 
-// The service that issues credentials may answer later.
+// The service that issues credentials may respond later.
 struct CredentialsUnavailable : Failure {
   explicit CredentialsUnavailable(const std::string& message) : Failure(kError, message) {}
 };
@@ -24,7 +24,7 @@ class CredentialSource {
   // `options` is borrowed. Does not use the network.
   explicit CredentialSource(const S3Options& options);
 
-  // A file is read each time. Temporary credentials are renewed after half of their life.
+  // A file is read each time. Temporary credentials are renewed after half of their lifetime.
   Credentials get();
   // The server has refused them as expired. False if there can be no others.
   bool expire();

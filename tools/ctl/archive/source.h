@@ -53,7 +53,7 @@ class Source {
   virtual std::string check_access() const = 0;
   // Linearizable and cheap. With `in_a_hurry` it waits a second at most.
   virtual Head head(bool in_a_hurry) const = 0;
-  // Fails if the cluster is fenced or corrupt: it still answers, but its keys are not the ones to keep.
+  // Fails if the cluster is fenced or corrupt: it still responds, but its keys are not the ones to keep.
   virtual void check_alarms() const {}
   // Nothing if that revision is compacted or in the future.
   virtual std::optional<int64_t> count_keys(int64_t revision) const = 0;
@@ -63,7 +63,7 @@ class Source {
   virtual std::vector<int64_t> leases() const = 0;
   // Sorted by ID. Empty after a failure, which must not hold back the keys.
   virtual std::vector<backup::Member> members() const { return {}; }
-  // In the order of `leases`. 0 if a lease has ended, and -1 if the source did not answer.
+  // In the order of `leases`. 0 if a lease has ended, and -1 if the source did not respond.
   virtual std::vector<int64_t> granted_ttls(std::span<const int64_t> leases) const = 0;
   // Checks its SHA-256.
   virtual void download_snapshot(const std::function<void(std::string_view)>& append) const = 0;

@@ -58,7 +58,7 @@ struct S3Options {
   std::string credentials_file;     // in the AWS CLI's format, read for each request; empty: as the AWS CLI
   std::string addressing = "auto";  // where the bucket's name goes: "path", or "virtual" for the host name
   // For how long a request may be silent, and for how long one that fails is repeated.
-  std::chrono::milliseconds patience{30'000};
+  std::chrono::milliseconds timeout{30'000};
 };
 // Does not use the network.
 std::unique_ptr<Store> open_s3(S3Options options);

@@ -18,7 +18,7 @@ struct Survey {
   std::vector<std::string> problems;  // each names an object
 };
 
-// Throws Failure if the store does not answer, or the key is wrong.
+// Throws Failure if the store does not respond, or the key is wrong.
 Survey survey(const Archive& archive, size_t bursts_per_period);
 
 // The largest groups of deletes in a batch, in the order of time.

@@ -141,7 +141,7 @@ int run_import(const Arguments& arguments) {
                   "the file would undo newer changes, so nothing was written; export again, and merge them");
 
   AtomicWriter writer(cluster, revision, arguments.boolean("in-parts"), options.limit);
-  const int code = restore_keys::carry_out(
+  const int code = restore_keys::execute_plan(
       arguments, cluster, plan, [&](AtomicWriter::Writes writes) { return writer.write(writes); },
       "To write this plan, add --apply --unchanged-since=" + std::to_string(revision));
   return code == 0 && plan.writes() != 0 && arguments.boolean("exit-code") ? kFoundDifference : code;

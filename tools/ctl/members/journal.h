@@ -11,7 +11,7 @@
 namespace quorate::ctl::members {
 
 struct Replacement {
-  uint64_t old_id = 0;                 // 0: the command has promoted the new member, and has yet to say so
+  uint64_t old_id = 0;  // 0: the command has promoted the new member, and has yet to report that
   std::vector<std::string> peer_urls;  // of the new member
 };
 

@@ -77,15 +77,15 @@ Statuses ask_voters(const Context& context, const List& list) {
   std::set<std::string> urls(context.endpoints().begin(), context.endpoints().end());
   for (const pb::Member& member : list.members())
     if (!member.islearner()) urls.insert(member.clienturls().begin(), member.clienturls().end());
-  std::vector<std::future<pb::StatusResponse>> answers;
-  answers.reserve(urls.size());
+  std::vector<std::future<pb::StatusResponse>> futures;
+  futures.reserve(urls.size());
   for (const std::string& url : urls)
-    answers.push_back(std::async(std::launch::async,
+    futures.push_back(std::async(std::launch::async,
                                  [&] { return Cluster(context.at(url).connection()->options()).status(); }));
   Statuses statuses;
-  for (auto& answer : answers) {
+  for (auto& future : futures) {
     try {
-      const pb::StatusResponse status = answer.get();
+      const pb::StatusResponse status = future.get();
       if (status.header().cluster_id() == list.header().cluster_id())
         statuses[status.header().member_id()] = status;
     } catch (const Failure&) {

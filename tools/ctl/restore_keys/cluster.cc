@@ -8,13 +8,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-bool says(const client::Status& status, const char* text) {
+bool message_contains(const client::Status& status, const char* text) {
   return status.message.find(text) != std::string::npos;
 }
 
 bool is_too_large(const client::Status& status) {
-  return says(status, "request is too large") || says(status, "larger than max") ||
-         says(status, "too many operations") || says(status, "needs too much memory");
+  return message_contains(status, "request is too large") || message_contains(status, "larger than max") ||
+         message_contains(status, "too many operations") || message_contains(status, "needs too much memory");
 }
 
 // --max-txn-ops limits the sum of the widths along a path, so a narrow tree takes any number of keys.
@@ -66,19 +66,20 @@ client::Status Cluster::call(std::string_view method, const Message& request, Me
   for (const auto deadline = std::chrono::steady_clock::now() + retry_time_;;
        std::this_thread::sleep_for(200ms)) {
     client::Status status = context_.try_call(method, request, response);
-    if (says(status, "database space exceeded"))
+    if (message_contains(status, "database space exceeded"))
       throw Failure(kError, describe(status) + "; " + advice_.if_full + kAlarmAdvice);
-    if (says(status, "the quota of the prefix"))
+    if (message_contains(status, "the quota of the prefix"))
       throw Failure(kError, describe(status) + ". " + advice_.if_prefix_full);
     if (status.outcome_unknown) ++lost_responses_;
     const bool may_pass = status.outcome_unknown || status.code == client::Code::kUnavailable ||
-                          status.code == client::Code::kDeadlineExceeded || says(status, "too many requests");
+                          status.code == client::Code::kDeadlineExceeded ||
+                          message_contains(status, "too many requests");
     if (!may_pass || is_too_large(status) || std::chrono::steady_clock::now() > deadline) return status;
   }
 }
 
 void Cluster::check_call(const client::Status& status, int64_t read_revision) const {
-  if (says(status, "has been compacted")) {
+  if (message_contains(status, "has been compacted")) {
     const std::string revision = std::to_string(read_revision);
     const std::string from_backup = "make a file with `quoratectl backup restore --revision " + revision +
                                     "`, or take a snapshot from before the mistake, and give it to --from";

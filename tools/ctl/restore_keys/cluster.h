@@ -52,7 +52,7 @@ class Cluster {
   // It must be safe to repeat. Nothing: the cluster has refused it as too large.
   std::optional<pb::TxnResponse> txn(const pb::TxnRequest& request) const;
 
-  // False only if the server says that authentication is off.
+  // False only if the server reports that authentication is off.
   bool may_check_permissions() const;
   // Sends the transaction of write() with conditions that never hold, so that only its size and permissions
   // are checked. False: it is too large.

@@ -61,7 +61,7 @@ int run(const Arguments& arguments) {
   make_plan(arguments, patterns, cluster, plan);
   plan.print_lists("Restore", "Overwrite");
   for (const std::string& warning : plan.warnings()) print_error("Warning: " + warning + "\n");
-  return carry_out(
+  return execute_plan(
       arguments, cluster, plan, [&](std::span<const KeyValue> keys) { return cluster.write(keys); },
       "Add --apply to write.");
 }

@@ -116,8 +116,8 @@ class Writer {
 
 }  // namespace
 
-int carry_out(const Arguments& arguments, Cluster& cluster, Plan& plan, const Transact& transact,
-              const std::string& how_to_apply) {
+int execute_plan(const Arguments& arguments, Cluster& cluster, Plan& plan, const Transact& transact,
+                 const std::string& how_to_apply) {
   if (plan.writes() == 0) return print("There is nothing to write.\n"), 0;
   const bool in_parts = arguments.boolean("in-parts");
   check_quotas(cluster, plan, in_parts ? kMaxKeysPerPart : kMaxKeys);

@@ -10,7 +10,7 @@ using Transact = std::function<std::optional<Cluster::Written>(std::span<const K
 
 // Checks the quotas, and then follows --apply and --in-parts. Prints the result, or else `how_to_apply`.
 // Returns the exit code.
-int carry_out(const Arguments& arguments, Cluster& cluster, Plan& plan, const Transact& transact,
-              const std::string& how_to_apply);
+int execute_plan(const Arguments& arguments, Cluster& cluster, Plan& plan, const Transact& transact,
+                 const std::string& how_to_apply);
 
 }  // namespace quorate::ctl::restore_keys

@@ -140,7 +140,7 @@ class Agent {
     for (bool is_waiting = false; !is_stopping_ && (!is_waiting || pause());) {
       if (!volume_.has_data() && !placeholder)
         placeholder.emplace(arguments_.text("listen-ip"), pods_.health_port,
-                            [this](std::string_view path) { return answer_while_empty(path); });
+                            [this](std::string_view path) { return respond_while_empty(path); });
       std::optional<Cluster> cluster;
       View view = look(&cluster);
       ++round_;
@@ -183,7 +183,7 @@ class Agent {
   }
 
   // [thread-safe] The kubelet shall neither restart a waiting pod nor send it clients.
-  tools::ProbeServer::Response answer_while_empty(std::string_view path) const {
+  tools::ProbeServer::Response respond_while_empty(std::string_view path) const {
     return {path == "/livez" || path == kStatePath ? 200 : 503, empty_state(pods_, ordinal_)};
   }
 

@@ -41,7 +41,7 @@ Step step_with_data(const Pods& pods, const View& view) {
   return {Step::kDiscardData, "the cluster has removed this member; deleting its obsolete data"};
 }
 
-// Silence proves nothing: a pod that does not answer may hold the cluster's data.
+// Silence proves nothing: a pod that does not respond may hold the cluster's data.
 Step step_without_cluster(const Pods& pods, const View& view) {
   std::vector<std::string> running, absent;
   for (int ordinal = 0; ordinal < kMaxReplicas; ++ordinal) {

@@ -41,7 +41,7 @@ struct Identity {
   bool operator==(const Identity&) const = default;
 };
 
-// What a pod's health port says.
+// What a pod's health port reports.
 enum class PodState {
   kAbsent,   // nothing
   kEmpty,    // the pod has no data and waits
@@ -53,9 +53,9 @@ struct View {
   int ordinal = 0;
   bool has_data = false;
   std::optional<Identity> identity{};  // of that data, if it was recorded
-  std::optional<int> replicas{};       // unset: Kubernetes did not answer
+  std::optional<int> replicas{};       // unset: Kubernetes did not respond
   std::vector<PodState> pods{};        // by ordinal; the pod's own entry is ignored
-  // From a linearizable request to the other pods. Unset: no quorum has answered.
+  // From a linearizable request to the other pods. Unset: no quorum has responded.
   std::optional<pb::MemberListResponse> cluster{};
   bool is_survivor = false;  // the operator has asked to go on from this pod, and that has not happened yet
 };

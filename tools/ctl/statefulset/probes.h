@@ -10,7 +10,7 @@
 
 namespace quorate::ctl::statefulset {
 
-// The route at which a pod without data says so. The server does not have it.
+// The route at which a pod reports that it has no data. The server does not have it.
 inline constexpr std::string_view kStatePath = "/pod-state";
 // What that route returns. It has the host name, because a stale DNS record can lead to another pod.
 std::string empty_state(const Pods& pods, int ordinal);

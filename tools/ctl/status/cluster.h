@@ -51,7 +51,7 @@ struct History {
   uint64_t revision = 0, compacted = 0, keys = 0;  // compacted: a revision; 0: never
   int64_t start_unix_s = 0;                        // of the process; 0: unknown
   std::optional<int64_t> compaction_unix_s;        // the last since that start, or 0; etcd 3.4 lacks it
-  std::optional<bool> compacts_itself;             // etcd does not say
+  std::optional<bool> compacts_itself;             // etcd does not report it
 };
 
 // Of a cluster that began as a standby.
@@ -61,11 +61,11 @@ struct StandbyReport {
   uint64_t lag_revisions = 0, lag_s = 0;
 };
 
-// What one endpoint says of the member behind it, in its Status response or in its metrics.
+// What one endpoint reports about the member behind it, in its Status response or in its metrics.
 struct Report {
   std::string endpoint;
   std::string status_error, metrics_error;        // why that source is missing
-  uint64_t id = 0;                                // 0: neither source answered, and the rest is unknown
+  uint64_t id = 0;                                // 0: neither source responded, and the rest is unknown
   uint64_t cluster_id = 0, leader = 0, term = 0;  // from Status only, else 0
   bool has_leader = false, is_leader = false, is_learner = false;
   uint64_t committed = 0, applied = 0;  // log indexes
@@ -116,7 +116,7 @@ struct Cluster {
   std::string list_error;  // not empty: `members` has only those behind the given endpoints
   std::vector<Member> members;
   std::vector<Report> strangers;       // endpoints that belong to none of the members
-  std::vector<Report> dead_endpoints;  // that do not answer, and are no member's client URL
+  std::vector<Report> dead_endpoints;  // that do not respond, and are no member's client URL
   bool has_lasting_rivals = false;     // rival_leaders() has stayed the same for kRivalSeconds
 };
 

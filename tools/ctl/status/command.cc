@@ -122,7 +122,7 @@ class Probe {
     return report;
   }
 
-  // The members answer at different moments, so under load some would seem to lag. Compared with the commit
+  // The members respond at different moments, so under load some would seem to lag. Compared with the commit
   // indexes of the first round, an applied index of a second round shows only real lag.
   Report update_applied(Report report) const {
     pb::StatusResponse response;

@@ -5,7 +5,7 @@
 
 namespace quorate::ctl::status {
 
-// Returns 1 if a finding is an error, else 0. Throws Failure if no endpoint answers or the login is refused.
+// Returns 1 if a finding is an error, else 0. Throws Failure if no endpoint responds or the login is refused.
 int run(const Arguments& arguments);
 
 }  // namespace quorate::ctl::status

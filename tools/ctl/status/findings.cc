@@ -108,30 +108,30 @@ class Inspection {
   }
 
   void check_quorum() {
-    size_t voters = 0, answering = 0;
+    size_t voters = 0, responding = 0;
     for (const Member& member : cluster_.members) {
       voters += member.is_learner ? 0 : 1;
-      answering += !member.is_learner && member.report ? 1 : 0;
+      responding += !member.is_learner && member.report ? 1 : 0;
     }
     const size_t quorum = voters / 2 + 1;
-    const std::string count = "Voting members that answer: " + to_string(answering) + " of " +
+    const std::string count = "Voting members that answer: " + to_string(responding) + " of " +
                               to_string(voters) + "; a quorum is " + to_string(quorum) + ". ";
     const bool has_leader = std::ranges::any_of(
         cluster_.members, [](const Member& member) { return member.report && member.report->has_leader; });
-    if (!has_leader && answering > 0) {
+    if (!has_leader && responding > 0) {
       is_leaderless_ = true;
       error("no-leader", 0,
             "The cluster has no leader and accepts no writes. " + count +
-                (answering < quorum
+                (responding < quorum
                      ? "Start the others. If a majority is lost for good, see docs/operate/recovery.md."
                      : "If this lasts, check the network between them."));
-    } else if (answering < quorum && std::ranges::any_of(cluster_.members, [](const Member& member) {
+    } else if (responding < quorum && std::ranges::any_of(cluster_.members, [](const Member& member) {
                  return member.report && member.report->has_read;
                })) {
       is_partly_hidden_ = true;
-    } else if (answering < quorum) {
+    } else if (responding < quorum) {
       error("no-quorum", 0, count + "Unless the others are unreachable only from here, writes fail.");
-    } else if (answering == quorum && answering < voters) {
+    } else if (responding == quorum && responding < voters) {
       warn("no-spare", 0, count + "One more failure would stop the cluster.");
     }
     if (voters > 0 && voters % 2 == 0)

@@ -73,7 +73,7 @@ class Client {
   explicit Client(ClientOptions options);
 
   const std::vector<std::string>& endpoints() const { return options_.endpoints; }
-  // Replaces the endpoints by the one that answers and the members' published client URLs.
+  // Replaces the endpoints by the one that responds and the members' published client URLs.
   void sync();
 
   // A request on /v2/keys. `form` is the body of a PUT or POST.
@@ -97,7 +97,7 @@ class Client {
  private:
   Reply send(const Request& request);
 
-  ClientOptions options_;  // the endpoint that answered last comes first
+  ClientOptions options_;  // the endpoint that responded last comes first
 };
 
 }  // namespace quorate::ctl::v2

@@ -1,4 +1,4 @@
-#include "tools/check/storage/life.h"
+#include "tools/check/storage/incarnation.h"
 
 #include <thread>
 
@@ -32,7 +32,8 @@ const char* name_of(StoreCall call) {
   return call == StoreCall::kNone ? "no call" : kNames[static_cast<size_t>(call)];
 }
 
-Life::Life(const Target& target, const History& history, const Disk& disk, Progress* progress, uint64_t seed)
+Incarnation::Incarnation(const Target& target, const History& history, const Disk& disk, Progress* progress,
+                         uint64_t seed)
     : history_(history),
       progress_(*progress),
       random_(seed),
@@ -40,16 +41,16 @@ Life::Life(const Target& target, const History& history, const Disk& disk, Progr
       first_mark_(random_() % 2 == 0 ? 1 : random_() % (Mark{1} << 40) + 1),
       mark_step_(random_() % 2 == 0 ? 1 : 1000) {}
 
-void Life::expect_errors(Code code, bool also_reads) {
+void Incarnation::expect_errors(Code code, bool also_reads) {
   reads_may_fail_ = also_reads;
   expected_code_ = code;
 }
 
-StoreCall Life::call_of_thread() { return current_call; }
+StoreCall Incarnation::call_of_thread() { return current_call; }
 
 // ---- Calls and their errors
 
-Status Life::call(StoreCall kind, const std::string& text, const std::function<Status()>& body) {
+Status Incarnation::call(StoreCall kind, const std::string& text, const std::function<Status()>& body) {
   if (before_call) before_call(kind);
   if (kind != StoreCall::kRead) trace(text);  // reads would displace all the others
   ++running_[static_cast<size_t>(current_call = kind)];
@@ -64,7 +65,7 @@ Status Life::call(StoreCall kind, const std::string& text, const std::function<S
   return status;
 }
 
-void Life::judge(StoreCall kind, const Status& status, const std::string& text) {
+void Incarnation::judge(StoreCall kind, const Status& status, const std::string& text) {
   if (is_disk_gone_ || (status.code() == Code::kRetryable && kind != StoreCall::kRead)) return;
   const Code expected = expected_code_;
   if (expected == Code::kOk) fail(text + " returned " + describe(status) + ", but the disk works");
@@ -74,11 +75,11 @@ void Life::judge(StoreCall kind, const Status& status, const std::string& text) 
   require(status.text_size() != 0, text + " returned an error without a text for the operator");
 }
 
-Mark Life::mark_of(uint64_t batch) const {
+Mark Incarnation::mark_of(uint64_t batch) const {
   return batch == opened_at_ ? 0 : first_mark_ + (batch - opened_at_ - 1) * mark_step_;
 }
 
-void Life::confirm(Mark mark, const char* source) {
+void Incarnation::confirm(Mark mark, const char* source) {
   if (mark < first_mark_ || subject_.is_volatile()) return;
   const uint64_t batch = opened_at_ + 1 + (mark - first_mark_) / mark_step_;
   if (batch > progress_.started)
@@ -88,7 +89,7 @@ void Life::confirm(Mark mark, const char* source) {
 
 // ---- Opening and closing
 
-void Life::look_read_only() {
+void Incarnation::look_read_only() {
   const Listing before = list_files(subject_.disk(), true);
   trace("open() with read_only");
   const Status opened = subject_.open(kKeyspaces, true);
@@ -103,7 +104,7 @@ void Life::look_read_only() {
   require_unchanged(before, list_files(subject_.disk(), true), "a store that was opened with read_only");
 }
 
-bool Life::open() {
+bool Incarnation::open() {
   subject_.when_durable = [this](Mark mark) {
     require(!is_closed_, "on_durable() was called after close() had returned");
     confirm(mark, "on_durable()");
@@ -125,21 +126,21 @@ bool Life::open() {
   return true;
 }
 
-void Life::close() {
+void Incarnation::close() {
   if (subject_.store() != nullptr) {
     confirm(subject_.durable_mark(), "durable_mark()");
     (void)call(StoreCall::kClose, "close()", [&] { return subject_.close(); });
   }
   is_closed_ = true;
-  Answers answers;
+  Answers sink;
   for (const HeldView& held : views_)
-    require_code(held.view->scan({}, &answers), Code::kViewExpired, "scan() after its store was released");
+    require_code(held.view->scan({}, &sink), Code::kViewExpired, "scan() after its store was released");
   require(!subject_.disk().files || subject_.disk().files->open_files() == 0,
           "a File or a lock is still open after close(), or after an open() that failed");
   views_.clear();
 }
 
-void Life::run(StoreCall favoured) {
+void Incarnation::run(StoreCall favoured) {
   if (open()) {
     for (uint64_t rounds = 2 + random_() % 2; rounds > 0 && !is_poisoned_ && !is_disk_gone_; --rounds) {
       run_round(favoured);
@@ -155,7 +156,7 @@ void Life::run(StoreCall favoured) {
 
 // ---- Between them
 
-void Life::run_round(StoreCall favoured) {
+void Incarnation::run_round(StoreCall favoured) {
   for (uint64_t n = 1 + random_() % 4; n > 0 && !is_poisoned_; --n) (void)write();
   std::atomic<int> busy{0};
   std::vector<std::jthread> threads;
@@ -184,7 +185,7 @@ void Life::run_round(StoreCall favoured) {
   read(random_());
 }
 
-Status Life::write() {
+Status Incarnation::write() {
   const uint64_t batch = written_ + 1;
   if (batch > history_.size()) return Status(Code::kRetryable);
   progress_.started = batch;
@@ -197,7 +198,7 @@ Status Life::write() {
   return status;
 }
 
-void Life::sync() {
+void Incarnation::sync() {
   const uint64_t batch = written_;
   const Mark mark = mark_of(batch), before = subject_.durable_mark();
   const Status status = call(StoreCall::kSync, "sync(" + std::to_string(mark) + ")",
@@ -210,7 +211,7 @@ void Life::sync() {
   require(!status.ok() || durable >= mark, "durable_mark() is below the mark that sync() confirmed");
 }
 
-void Life::maintain(bool reclaims, uint64_t seed) {
+void Incarnation::maintain(bool reclaims, uint64_t seed) {
   std::mt19937_64 random(seed);
   plugin::Store& store = *subject_.store();
   if (reclaims) {
@@ -230,7 +231,7 @@ void Life::maintain(bool reclaims, uint64_t seed) {
   });
 }
 
-void Life::require_poison() {
+void Incarnation::require_poison() {
   if (write().ok())
     fail("write() returned ok after an error of a write, a sync or the background had poisoned the store");
   if (needs_report_)
@@ -243,7 +244,7 @@ void Life::require_poison() {
 
 // ---- Reads
 
-bool Life::take_view(HeldView* out) {
+bool Incarnation::take_view(HeldView* out) {
   const uint64_t least = written_;
   Answers applied;
   const Status status = call(StoreCall::kRead, "new_read_view() or get()", [&] {
@@ -263,7 +264,7 @@ bool Life::take_view(HeldView* out) {
 }
 
 // Views change threads through views_, and grow old there.
-void Life::read(uint64_t seed) {
+void Incarnation::read(uint64_t seed) {
   std::mt19937_64 random(seed);
   for (int i = 0; i < 3; ++i) {
     HeldView held;
@@ -283,7 +284,7 @@ void Life::read(uint64_t seed) {
   });
 }
 
-void Life::read_view(HeldView& held, std::mt19937_64& random) {
+void Incarnation::read_view(HeldView& held, std::mt19937_64& random) {
   const auto keyspace = static_cast<uint32_t>(random() % kKeyspaces);
   const Lookup expected = [&](const std::string& key) { return history_.value(held.batches, keyspace, key); };
   std::vector<std::string> keys(2 + random() % 40);
@@ -309,7 +310,7 @@ void Life::read_view(HeldView& held, std::mt19937_64& random) {
 }
 
 // A view may expire once a read of it has failed. The core then takes a new one.
-void Life::call_view(HeldView& held, const std::string& text, const std::function<Status()>& body) {
+void Incarnation::call_view(HeldView& held, const std::string& text, const std::function<Status()>& body) {
   const Status status = call(StoreCall::kRead, text, [&] {
     Status s = body();
     return held.has_failed && s.code() == Code::kViewExpired ? Status() : s;

@@ -1,5 +1,5 @@
-// One life of a store, from open() to close(): a seeded sequence of all calls, as concurrent as the contract
-// allows, and compared with a History. The caller adds the faults.
+// One incarnation of a store, from open() to close(): a seeded sequence of all calls, as concurrent as the
+// contract allows, and compared with a History. The caller adds the faults.
 #pragma once
 
 #include "tools/check/storage/history.h"
@@ -10,10 +10,12 @@ namespace quorate::check {
 enum class StoreCall { kOpen, kWrite, kSync, kCompact, kReclaim, kRead, kClose, kNone };
 const char* name_of(StoreCall call);
 
-class Life {
+class Incarnation {
  public:
-  // `progress` says what earlier lives have left on the disk, and is kept up to date. All are borrowed.
-  Life(const Target& target, const History& history, const Disk& disk, Progress* progress, uint64_t seed);
+  // `progress` says what earlier incarnations have left on the disk, and is kept up to date.
+  // All are borrowed.
+  Incarnation(const Target& target, const History& history, const Disk& disk, Progress* progress,
+              uint64_t seed);
 
   // Opens the store for reading only, and checks that no file changes. run() must then find the same
   // contents.
@@ -25,7 +27,7 @@ class Life {
 
   // To be called before the fault. Calls may fail with `code` from then on, and reads only with `also_reads`.
   void expect_errors(plugin::Code code, bool also_reads);
-  // The disk answers nothing any more, so any call may fail in any way.
+  // The disk no longer responds, so any call may fail in any way.
   void expect_any_error() { is_disk_gone_ = true; }
   // The fault hits one of the engine's own threads, which must report it if it stops the writes.
   void expect_report() { needs_report_ = true; }
