@@ -1,4 +1,4 @@
-// quorate-bench as its users run it. The tests assert on answers and files, never on speed.
+// quorate-bench as its users run it. The tests assert on output and files, never on speed.
 #include <gtest/gtest.h>
 #include <linux/magic.h>
 #include <netinet/in.h>
@@ -248,10 +248,11 @@ TEST(Load, UsesTlsAndLogsIn) {
   }
 }
 
-// Answers every HTTP request of one connection with the same JSON, after `delay`; with an empty one, never.
-class FixedAnswer {
+// Responds to every HTTP request of one connection with the same JSON, after `delay`.
+// If `body` is empty, it never responds.
+class FixedResponse {
  public:
-  explicit FixedAnswer(const std::string& body, Millis delay = {}) : port_(free_port()) {
+  explicit FixedResponse(const std::string& body, Millis delay = {}) : port_(free_port()) {
     const sockaddr_in address{AF_INET, htons(port_), {htonl(INADDR_LOOPBACK)}, {}};
     const int on = 1;
     setsockopt(listener_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
@@ -270,7 +271,7 @@ class FixedAnswer {
       close(fd);
     });
   }
-  ~FixedAnswer() {
+  ~FixedResponse() {
     shutdown(listener_, SHUT_RDWR);
     thread_.join();
     close(listener_);
@@ -285,7 +286,7 @@ class FixedAnswer {
   std::thread thread_;
 };
 
-TEST(Load, ReportsWrongAnswers) {
+TEST(Load, ReportsWrongResponses) {
   const char* get = "get --preload=false --keys=1 --key-size=1 --prefix= --val-size=1";
   const std::tuple<const char*, const char*, const char*> cases[] = {
       {"put", R"({"header":{"revision":"7"}})", "[2]\ta write did not get a new revision"},
@@ -298,7 +299,7 @@ TEST(Load, ReportsWrongAnswers) {
       {"put", R"({"header":{)", "malformed JSON"},
       {"put --timeout=100ms", "", "no response for 0.1 s"}};
   for (const auto& [words, body, message] : cases) {
-    const Ended ended = FixedAnswer(body).bench(words);
+    const Ended ended = FixedResponse(body).bench(words);
     EXPECT_EQ(ended.code, 1) << body;
     EXPECT_CONTAINS(ended.out + ended.err, message);
   }
@@ -325,7 +326,7 @@ TEST(Load, AnOpenLoopCountsRequestsThatWereNeverSent) {
 }
 
 TEST(Load, AStallCountsWholeBeyondTheEndOfTheRun) {
-  const Ended ended = FixedAnswer(R"({"header":{"revision":"7"}})", Millis(1500))
+  const Ended ended = FixedResponse(R"({"header":{"revision":"7"}})", Millis(1500))
                           .bench("put --total=1000 --rate=100 --duration=500ms --output=json");
   ASSERT_EQ(ended.code, 0) << ended.err;
   const json result = json::parse(ended.out);

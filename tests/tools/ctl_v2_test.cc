@@ -180,7 +180,7 @@ class CtlV2Failover : public testing::Test {
     return connection;
   }
 
-  void answer(const Socket& listener, int status, const std::string& body) {
+  void respond(const Socket& listener, int status, const std::string& body) {
     const Socket connection = receive(listener);
     connection.send("HTTP/1.1 " + std::to_string(status) +
                     " X\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body);
@@ -211,7 +211,7 @@ class CtlV2Failover : public testing::Test {
 TEST_F(CtlV2Failover, AWriteMovesOnWhenTheConnectionIsRefused) {
   a_.close();
   start("--no-sync mk --in-order /a v");
-  answer(b_, 201, kEvent);
+  respond(b_, 201, kEvent);
   EXPECT_TRUE(request_.starts_with("POST /v2/keys/a ")) << request_;
   expect_end(0, "v\n");
 }
@@ -223,7 +223,7 @@ TEST_F(CtlV2Failover, AWriteThatMayHaveArrivedIsNotRepeated) {
     expect_end(4, "may have been applied");
   }
   start("--no-sync set /a v");
-  answer(a_, 500, R"({"errorCode":300,"message":"Raft Internal Error","cause":"timed out","index":0})");
+  respond(a_, 500, R"({"errorCode":300,"message":"Raft Internal Error","cause":"timed out","index":0})");
   expect_end(4, "300: Raft Internal Error (timed out) [0]; the request may have been applied");
   start("--no-sync --timeout=1s set /a v");
   const Socket silent = receive(a_);
@@ -235,15 +235,15 @@ TEST_F(CtlV2Failover, AWriteThatMayHaveArrivedIsNotRepeated) {
 TEST_F(CtlV2Failover, AReadMovesOnAfterAnyFailure) {
   start("--no-sync get /a");
   receive(a_).close();
-  answer(b_, 200, kEvent);
+  respond(b_, 200, kEvent);
   expect_end(0, "v\n");
   start("--no-sync get /a");
-  answer(a_, 503, "busy");
-  answer(b_, 200, kEvent);
+  respond(a_, 503, "busy");
+  respond(b_, 200, kEvent);
   expect_end(0, "v\n");
   start("--no-sync --timeout=2s get /a");
   const Socket silent = receive(a_);
-  answer(b_, 200, kEvent);
+  respond(b_, 200, kEvent);
   expect_end(0, "v\n");
 }
 
@@ -256,7 +256,7 @@ TEST_F(CtlV2Failover, AWatchResumesWhereItBegan) {
   start("--no-sync watch /a");
   drop_watch(a_);
   EXPECT_FALSE(contains(request_, "waitIndex")) << request_;
-  answer(b_, 200, kEvent);
+  respond(b_, 200, kEvent);
   EXPECT_TRUE(contains(request_, "waitIndex=8 ")) << request_;
   expect_end(0, "v\n");
 }
@@ -265,32 +265,32 @@ TEST_F(CtlV2Failover, AWatchReportsAGapInTheHistory) {
   constexpr char kCleared[] = R"({"errorCode":401,"message":"cleared","cause":"c","index":2000})";
   start("--no-sync watch /a");
   drop_watch(a_);
-  answer(b_, 400, kCleared);
-  answer(b_, 200, kEvent);
+  respond(b_, 400, kCleared);
+  respond(b_, 200, kEvent);
   EXPECT_FALSE(contains(request_, "waitIndex")) << request_;
   expect_end(0, "may have missed events");
   start("--no-sync watch --after-index 3 /a");
-  answer(a_, 400, kCleared);
+  respond(a_, 400, kCleared);
   expect_end(4, "Error:  401: cleared (c) [2000]\n");
 }
 
 TEST_F(CtlV2Failover, AMalformedResponseIsAnError) {
   for (const char* body : {"", "<html>", "[]", "{}", R"({"node":{"key":5}})", R"({"node":{"nodes":[)"}) {
     start("--no-sync get /a");
-    answer(a_, 200, body);
+    respond(a_, 200, body);
     expect_end(4, "does not answer as the v2 API does");
   }
   std::string deep = R"({"node":)";
   for (const char* part : {R"({"nodes":[)", "]}"})
     for (int i = 0; i < 20'000; ++i) deep += part;
   start("--no-sync ls -r");
-  answer(a_, 200, deep + "}");
+  respond(a_, 200, deep + "}");
   expect_end(4, "over 4096 levels");
 }
 
 TEST_F(CtlV2Failover, AKeyCannotLeaveTheKeySpace) {
   start("--no-sync rm ../members/1");
-  answer(a_, 200, kEvent);
+  respond(a_, 200, kEvent);
   EXPECT_TRUE(request_.starts_with("DELETE /v2/keys/members/1 ")) << request_;
 }
 
@@ -298,10 +298,10 @@ TEST_F(CtlV2Failover, EndpointsComeFromTheFirstFlagOrVariableThatIsSet) {
   Command command = v2("", "--no-sync -C " + url_of(a_port_) + " get /a");
   command.env.push_back("ETCDCTL_ENDPOINT=127.0.0.1:" + std::to_string(b_port_));
   process_ = std::make_unique<Process>(command, dir_ / "variable");
-  answer(b_, 200, kEvent);
+  respond(b_, 200, kEvent);
   expect_end(0, "v\n");
   start("--no-sync --endpoints " + url_of(b_port_) + "/ get /a");
-  answer(b_, 200, kEvent);
+  respond(b_, 200, kEvent);
   expect_end(0, "v\n");
   EXPECT_FALSE(a_.is_ready(POLLIN, Millis(0)));
 }

@@ -9,7 +9,7 @@
 namespace quorate::test {
 namespace {
 
-TEST(ProbeServer, AnswersWhileOtherConnectionsAreIdle) {
+TEST(ProbeServer, RespondsWhileOtherConnectionsAreIdle) {
   const uint16_t port = free_port();
   const auto echo = [](std::string_view path) {
     return tools::ProbeServer::Response{503, std::string(path)};

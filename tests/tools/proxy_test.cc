@@ -92,7 +92,7 @@ TEST_F(Proxy, TriesInactiveMembersOnlyWhenNoOtherIsReachable) {
   EXPECT_TRUE(arrives_at(a));
 }
 
-TEST_F(Proxy, SkipsAMemberThatDoesNotAnswer) {
+TEST_F(Proxy, SkipsAMemberThatDoesNotRespond) {
   // With a full backlog, the kernel drops connection attempts, as a machine that is switched off does.
   const Socket a = Socket::listen(a_, 0);
   const Socket filler = Socket::connect(a_);

@@ -69,7 +69,7 @@ class StatefulSet : public testing::Test {
     command.argv.insert(command.argv.end(), words.begin(), words.end());
     return run(command);
   }
-  // Waits until exactly the first `count` pods are voters, and each of them says so.
+  // Waits until exactly the first `count` pods are voters, and each of them reports that.
   bool has_voters(int count) const {
     for (int ordinal = 0; ordinal < count; ++ordinal) {
       const auto agrees = [&] {

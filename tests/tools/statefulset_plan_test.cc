@@ -26,7 +26,7 @@ pb::MemberListResponse cluster_of(int size) {
 
 Step::Kind step(const View& view) { return next_start_step(kPods, view).kind; }
 
-TEST(PodPlan, OnlyTheFirstPodFoundsAndOnlyIfAllOthersSayThatTheyAreEmpty) {
+TEST(PodPlan, OnlyTheFirstPodFoundsAndOnlyIfAllOthersReportThatTheyAreEmpty) {
   for (int ordinal = 0; ordinal < 3; ++ordinal) {
     for (int states = 0; states < 3 * 3 * 3 * 3; ++states) {
       View view{.ordinal = ordinal, .replicas = 3};

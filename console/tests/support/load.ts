@@ -40,7 +40,7 @@ export const LOAD = {
   missing: [{ ID: "255", name: btoa("member-3"), error: btoa("it did not respond") }, { ID: "171" }],
 };
 
-/** Answers the page's calls of Inspect.Load with LOAD. Returns the requests, to which later ones are added. */
+/** Responds to the page's calls of Inspect.Load with LOAD. Returns the requests, to which later ones are added. */
 export async function mockLoad(page: Page): Promise<object[]> {
   const requests: object[] = [];
   await page.route("**/v3/inspect/load", (route) => {

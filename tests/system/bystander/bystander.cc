@@ -140,9 +140,9 @@ void Bystander::renew_lease(const Client& client) {
   std::unique_ptr<KeepAlive> stream = std::move(keep_alive_);
   if (!stream) stream = std::make_unique<KeepAlive>(client, lease_);
   stream->send();
-  const bool lives = stream->read_ttl() > 0;
-  if (!lives && lease_lost_after() < Millis(0)) lease_lost_after_ = since(started_);
-  require(lives, "the renewed lease expired");
+  const bool is_alive = stream->read_ttl() > 0;
+  if (!is_alive && lease_lost_after() < Millis(0)) lease_lost_after_ = since(started_);
+  require(is_alive, "the renewed lease expired");
   keep_alive_ = std::move(stream);
 }
 

@@ -29,7 +29,7 @@ class Bystander {
   // A compaction up to this revision gives the server no reason to cancel any of its watches.
   int64_t compactable_revision() const;
   int failovers() const { return failovers_; }
-  // When the renewed lease was found expired, counted from start(). Negative: it lives.
+  // When the renewed lease was found expired, counted from start(). Negative: it is alive.
   Millis lease_lost_after() const { return lease_lost_after_; }
   // The longest time by which an abandoned lease outlived its TTL.
   Millis expiry_delay() const { return expiry_delay_; }

@@ -32,7 +32,7 @@ void defragment(Scenario& s) {
 }
 
 void hash_store(Scenario& s) {
-  // A new revision each time, so that no stored hash can answer.
+  // A new revision each time, so that no stored hash can be reused.
   s.repeat("hash", {.pause = s.pause(200, 0)}, [client = s.connect(), last = uint32_t{0}](int64_t) mutable {
     client.put("hashed");
     const uint32_t hash = client.call(&Maintenance::HashKV).hash();

@@ -85,17 +85,17 @@ std::string restart_and_read(Server& member) {
   member.launch();
   UnaryCaller caller(member.connect());
   const auto request = parse<pb::RangeRequest>(field("key", kFirstKey) + "serializable: true");
-  UnaryCaller::Answer answer;
+  UnaryCaller::Answer result;
   wait_until(std::chrono::minutes(2), [&] {
-    answer = caller.call("Range", request, {}, Millis(5000));
-    return answer.status.ok() || !member.process().running();
+    result = caller.call("Range", request, {}, Millis(5000));
+    return result.status.ok() || !member.process().running();
   });
   if (!member.process().running()) {
     const std::vector<std::string> lines = split_lines(member.log());
     return "the member does not start again: " + (lines.empty() ? "" : lines.back());
   }
-  if (!answer.status.ok()) return "the restarted member serves no read: " + answer.status.error_message();
-  return dynamic_cast<pb::RangeResponse&>(*answer.message).count() == 1 ? ""
+  if (!result.status.ok()) return "the restarted member serves no read: " + result.status.error_message();
+  return dynamic_cast<pb::RangeResponse&>(*result.message).count() == 1 ? ""
                                                                         : "the restarted member lacks a key";
 }
 

@@ -53,7 +53,7 @@ ending_leases() ->
     [write("l/" ++ [Digit], grant(3)) || Digit <- "0123456789"],
     10 = length([Event || #{events := [Event]} <- responses(Stream, 10)]).
 
-%% Two renewals of each lease wait, and are answered together.
+%% Two renewals of each lease wait, and get their responses together.
 paused_member(Pid) ->
     Leases = [grant(7) || _ <- lists:seq(1, 10)],
     [{ok, _} = eetcd_lease:keep_alive(etcd, Lease) || Lease <- Leases],

@@ -30,7 +30,7 @@ std::string put(const Server& server, const std::string& key, size_t bytes) {
 }
 
 // Repeats a put that timed out: a busy test machine may need longer for a large value than a server waits.
-std::string put_patiently(const Server& server, const std::string& key, size_t bytes) {
+std::string put_with_retries(const Server& server, const std::string& key, size_t bytes) {
   std::string error;
   wait_until(Millis(60000), [&] {
     error = put(server, key, bytes);
@@ -42,17 +42,17 @@ std::string put_patiently(const Server& server, const std::string& key, size_t b
 bool has_value(const Server& server, const std::string& key, size_t bytes) {
   api::RangeRequest request;
   request.set_key(key);
-  const auto answer = UnaryCaller(server.connect()).call("Range", request);
-  EXPECT_TRUE(answer.status.ok()) << answer.status.error_message();
-  if (!answer.status.ok()) return false;
-  const auto& response = static_cast<const api::RangeResponse&>(*answer.message);
+  const auto result = UnaryCaller(server.connect()).call("Range", request);
+  EXPECT_TRUE(result.status.ok()) << result.status.error_message();
+  if (!result.status.ok()) return false;
+  const auto& response = static_cast<const api::RangeResponse&>(*result.message);
   return response.kvs_size() == 1 && response.kvs(0).value() == std::string(bytes, key.back());
 }
 
 api::StatusResponse status_of(UnaryCaller& caller) {
-  const auto answer = caller.call("Status", api::StatusRequest());
-  EXPECT_TRUE(answer.status.ok()) << answer.status.error_message();
-  return answer.status.ok() ? static_cast<const api::StatusResponse&>(*answer.message)
+  const auto result = caller.call("Status", api::StatusRequest());
+  EXPECT_TRUE(result.status.ok()) << result.status.error_message();
+  return result.status.ok() ? static_cast<const api::StatusResponse&>(*result.message)
                             : api::StatusResponse();
 }
 
@@ -150,7 +150,7 @@ TEST_P(LargeRequests, ReachMembersWithTheDefaultLimit) {
   ASSERT_TRUE(watch.send(create) && watch.next(&event));
 
   ASSERT_EQ(cluster.move_leader(0), "");
-  ASSERT_EQ(put_patiently(cluster[0], "a", 31 * kMiB), "") << cluster.log();
+  ASSERT_EQ(put_with_retries(cluster[0], "a", 31 * kMiB), "") << cluster.log();
   ASSERT_TRUE(watch.next(&event, Millis(60000))) << cluster.log();
   EXPECT_EQ(event.events(0).kv().value().size(), 31 * kMiB);
   // A small put whose response and event carry the large previous value.
@@ -169,14 +169,14 @@ TEST_P(LargeRequests, ReachMembersWithTheDefaultLimit) {
   ASSERT_EQ(cluster.move_leader(1), "");
   cluster[2].kill9();
   for (const char* key : {"b", "c", "d"})
-    ASSERT_EQ(put_patiently(cluster[0], key, 31 * kMiB), "") << cluster.log();
+    ASSERT_EQ(put_with_retries(cluster[0], key, 31 * kMiB), "") << cluster.log();
   // The member that took the requests reads its own log with the default limit.
   cluster[0].kill9();
   cluster[0].setup().flags.emplace_back("--max-request-bytes=1572864");
   for (size_t i : {0, 2}) ASSERT_TRUE(cluster.restart(i)) << cluster.log();
   ASSERT_TRUE(cluster.caught_up()) << cluster.log();
   for (size_t i = 0; i < cluster.size(); ++i) {
-    EXPECT_EQ(put_patiently(cluster[i], "small", 10), "") << cluster.log();
+    EXPECT_EQ(put_with_retries(cluster[i], "small", 10), "") << cluster.log();
     EXPECT_TRUE(has_value(cluster[i], "d", 31 * kMiB)) << i;
   }
 }
@@ -185,7 +185,7 @@ TEST(Limits, ARequestAboveTheCeilingIsTooLargeWhateverTheFlagSays) {
   Server server(quorate(), setup_of("", {"--max-request-bytes=1073741824"}));
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_EQ(put(server, "key", 128 * kMiB), "etcdserver: request is too large");
-  EXPECT_EQ(put_patiently(server, "key", 33 * kMiB), "") << server.log();
+  EXPECT_EQ(put_with_retries(server, "key", 33 * kMiB), "") << server.log();
   server.kill9();
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_TRUE(has_value(server, "key", 33 * kMiB));
@@ -218,13 +218,13 @@ TEST_P(Resources, AMemberWithoutAFreeFileDescriptorWaitsAndGoesOn) {
 
   ASSERT_EQ(prlimit(pid, RLIMIT_NOFILE, &before, nullptr), 0);
   EXPECT_TRUE(wait_until(Millis(20000), [&] { return logged("the storage engine works again"); }));
-  EXPECT_EQ(put_patiently(server, "after", kMiB), "") << server.log();
+  EXPECT_EQ(put_with_retries(server, "after", kMiB), "") << server.log();
   server.kill9();
   ASSERT_TRUE(server.start()) << server.log();
   for (const std::string& key : acknowledged) EXPECT_TRUE(has_value(server, key, kMiB)) << key;
 }
 
-TEST_P(Resources, StatusHasTheNewSizeWhenDefragmentAnswers) {
+TEST_P(Resources, StatusHasTheNewSizeWhenDefragmentReturns) {
   Server server(quorate(), setup_of(GetParam()));
   ASSERT_TRUE(server.start()) << server.log();
   UnaryCaller caller(server.connect());

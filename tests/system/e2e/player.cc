@@ -173,9 +173,9 @@ std::string Player::close_watches() {
 
 std::string recorded_history() { return testdata("recorded-3.7.1-random.txt"); }
 
-std::string checksum(const std::string& answer) {
+std::string checksum(const std::string& response_text) {
   char text[16];
-  snprintf(text, sizeof text, "%08x", crc32c(answer.data(), answer.size()));
+  snprintf(text, sizeof text, "%08x", crc32c(response_text.data(), response_text.size()));
   return text;
 }
 
@@ -183,11 +183,11 @@ std::string play_recorded(Player& player) {
   const std::vector<std::string> expected = split_lines(read_text(recorded_history()));
   if (expected.size() != kRecordedSteps + 1u) return "the recording is missing or of another length";
   for (size_t i = 0; i < kRecordedSteps; ++i) {
-    const std::string answer = player.step();
-    if (player.frame().base != 0 && answer.empty()) continue;
-    if (checksum(answer) == expected[i + 1]) continue;
+    const std::string response_text = player.step();
+    if (player.frame().base != 0 && response_text.empty()) continue;
+    if (checksum(response_text) == expected[i + 1]) continue;
     return "seed " + std::to_string(kRecordedSeed) + ", step " + std::to_string(i) + "\n" + player.request() +
-           "\n" + answer + "\netcd 3.7.1 answered otherwise (set QUORATE_ETCD_NEW to see how)";
+           "\n" + response_text + "\netcd 3.7.1 responded differently (set QUORATE_ETCD_NEW to see how)";
   }
   return "";
 }

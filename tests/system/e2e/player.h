@@ -53,8 +53,8 @@ class Player {
 constexpr uint64_t kRecordedSeed = 371;
 constexpr int kRecordedSteps = 4000;
 std::string recorded_history();
-std::string checksum(const std::string& answer);
-// Plays the recorded history to its end; the first answer that is not as recorded, or empty.
+std::string checksum(const std::string& response_text);
+// Plays the recorded history to its end; the first response that is not as recorded, or empty.
 std::string play_recorded(Player& player);
 
 }  // namespace quorate::test

@@ -76,8 +76,8 @@ class Spiffe(unittest.TestCase):
 
     def read(self, connection):
         connection.request("POST", "/v3/kv/range", json.dumps({"key": b64("/app/k")}))
-        answer = json.load(connection.getresponse())
-        return ALLOWED if "header" in answer else answer["message"]
+        response = json.load(connection.getresponse())
+        return ALLOWED if "header" in response else response["message"]
 
     def expect(self, outcome, issuer, *names, **extensions):
         with self.subTest(issuer=Path(issuer[0]).name, names=names, **extensions):

@@ -13,7 +13,7 @@ from deployment import ROOT, Failed, free_ports, wait_for
 from setup_test import ShellTest, commands
 
 ADMIN = "source quorate-cluster/admin/quoratectl.env\n"
-# The test takes systemd's part: it reads each request from the script's output, and answers on its input.
+# The test takes systemd's part: it reads each request from the script's output, and responds on its input.
 SYSTEMCTL = 'systemctl() { echo "systemctl $*"; read -r; }\n'
 
 

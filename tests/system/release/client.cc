@@ -57,9 +57,9 @@ void set_default_token(std::string token) { default_token.set(std::move(token));
 
 std::string call_text(const Server& server, const std::string& method, const std::string& request) {
   UnaryCaller caller(server.connect());
-  const auto answer = send_text(caller, method, request, {});
-  EXPECT_TRUE(answer.status.ok()) << method << " " << request << ": " << answer.status.error_message();
-  google::protobuf::Message* response = answer.message.get();
+  const auto result = send_text(caller, method, request, {});
+  EXPECT_TRUE(result.status.ok()) << method << " " << request << ": " << result.status.error_message();
+  google::protobuf::Message* response = result.message.get();
   response->GetReflection()->ClearField(response, response->GetDescriptor()->FindFieldByName("header"));
   return response->ShortDebugString();
 }
@@ -94,8 +94,8 @@ std::string log_in(const Server& server, const std::string& user, const std::str
   api::AuthenticateRequest request;
   request.set_name(user);
   request.set_password(password);
-  const auto answer = UnaryCaller(server.connect()).call("Authenticate", request, {{"token", ""}});
-  return static_cast<const api::AuthenticateResponse&>(*answer.message).token();
+  const auto result = UnaryCaller(server.connect()).call("Authenticate", request, {{"token", ""}});
+  return static_cast<const api::AuthenticateResponse&>(*result.message).token();
 }
 
 void log_in_as_root(const Server& server) {

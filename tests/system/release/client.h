@@ -13,9 +13,9 @@ void set_default_token(std::string token);
 
 template <class Response = etcdserverpb::PutResponse>
 Response call(const Server& server, const std::string& method, const google::protobuf::Message& request) {
-  const auto answer = UnaryCaller(server.connect()).call(method, request);
-  EXPECT_TRUE(answer.status.ok()) << method << ": " << answer.status.error_message();
-  const auto* response = dynamic_cast<const Response*>(answer.message.get());
+  const auto result = UnaryCaller(server.connect()).call(method, request);
+  EXPECT_TRUE(result.status.ok()) << method << ": " << result.status.error_message();
+  const auto* response = dynamic_cast<const Response*>(result.message.get());
   return response != nullptr ? *response : Response();
 }
 

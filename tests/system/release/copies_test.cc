@@ -1,4 +1,4 @@
-// Standbys and continuous backups that releases wrote give the answers that their source gave. With
+// Standbys and continuous backups that releases wrote give the responses that their source gave. With
 // QUORATE_MAKE_DATA (see make-data) each test writes its archive instead.
 #include <gtest/gtest.h>
 #include <signal.h>
@@ -72,7 +72,7 @@ class ReleasedCopy : public testing::TestWithParam<CopyFixture> {
     const std::string store = without_ids(describe_store(server));
     return store + describe_users(server);
   }
-  std::string answers() const { return read_text(folder_ / "answers.txt"); }
+  std::string recorded_contents() const { return read_text(folder_ / "answers.txt"); }
 
   const TempDir folder_;
 };
@@ -121,7 +121,7 @@ TEST_P(ReleasedStandby, OpensWholeAndKeepsItsRole) {
   if (is_recording()) return record();
   ASSERT_NO_FATAL_FAILURE(unpack(archive(), folder_));
   const auto source = start("source"), standby = start_standby();
-  EXPECT_EQ(contents(*standby), answers());
+  EXPECT_EQ(contents(*standby), recorded_contents());
   EXPECT_PRED_FORMAT2(testing::IsSubstring, is_promoted() ? "primary" : "following",
                       ctl("standby status", standby.get()));
   if (!is_promoted()) {
@@ -176,7 +176,7 @@ TEST_P(ReleasedBackup, RestoresWholeAndIsContinued) {
   if (is_recording()) return record();
   ASSERT_NO_FATAL_FAILURE(unpack(archive(), folder_));
   ctl("backup verify --from=" + place());
-  EXPECT_EQ(restored_contents(), answers());
+  EXPECT_EQ(restored_contents(), recorded_contents());
   back_up_a_round(*start("source"), 300);
   ctl("backup verify --from=" + place());
   EXPECT_TRUE(std::filesystem::exists(folder_ / "backup/timeline-000001"));

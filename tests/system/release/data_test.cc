@@ -1,6 +1,6 @@
-// Data directories and a snapshot that releases wrote open in this build, and give the answers that the
+// Data directories and a snapshot that releases wrote open in this build, and give the responses that the
 // release gave. With QUORATE_MAKE_DATA (see make-data) each test first writes its directories and records the
-// answers.
+// responses.
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <signal.h>
@@ -38,7 +38,7 @@ struct Variant {
   std::string folder() const { return QUORATE_SOURCE_DIR "/tests/system/release/testdata/" + release + "/"; }
   std::string archive() const { return folder() + name() + ".tar.gz"; }
   std::string snapshot() const { return folder() + "snapshot.tar.gz"; }
-  std::string answers() const { return folder() + "answers_" + std::to_string(members) + ".txt"; }
+  std::string responses_file() const { return folder() + "answers_" + std::to_string(members) + ".txt"; }
 };
 
 std::ostream& operator<<(std::ostream& out, const Variant& variant) {
@@ -170,9 +170,10 @@ class ReleasedData : public testing::TestWithParam<Variant> {
     ASSERT_NO_FATAL_FAILURE(write_both_rounds(folder));
     if (!GetParam().killed) {
       // All variants of one size must agree. The first, a single member, also saves the snapshot.
-      if (!std::filesystem::exists(GetParam().answers()))
-        write_text(GetParam().answers(), describe(*servers_[0]));
-      for (const auto& server : servers_) ASSERT_EQ(describe(*server), read_text(GetParam().answers()));
+      if (!std::filesystem::exists(GetParam().responses_file()))
+        write_text(GetParam().responses_file(), describe(*servers_[0]));
+      for (const auto& server : servers_)
+        ASSERT_EQ(describe(*server), read_text(GetParam().responses_file()));
       if (GetParam().has_users() && !std::filesystem::exists(GetParam().snapshot()))
         save_snapshot(*servers_[0], GetParam().snapshot());
       stop();
@@ -219,7 +220,7 @@ TEST_P(ReleasedData, OpensWhole) {
   check_archive_has_what_it_is_for(GetParam());
   ASSERT_NO_FATAL_FAILURE(unpack(GetParam().archive(), folder_));
   ASSERT_NO_FATAL_FAILURE(start(folder_));
-  for (const auto& server : servers_) EXPECT_EQ(describe(*server), read_text(GetParam().answers()));
+  for (const auto& server : servers_) EXPECT_EQ(describe(*server), read_text(GetParam().responses_file()));
   EXPECT_PRED_FORMAT2(testing::IsNotSubstring, "index records", servers_[0]->log()) << "they were converted";
   check_writes_and_restart();
 }
@@ -236,7 +237,7 @@ TEST_P(ConvertedData, OpensWhole) {
         start(folder_, {is_large ? "--quota-backend-bytes=8589934593" : "--quota-backend-bytes=8589934592"}));
     const std::string log = servers_[0]->log();
     EXPECT_EQ(log.find(*logged == 0 ? "index records" : logged) != std::string::npos, *logged != 0) << log;
-    EXPECT_EQ(describe(*servers_[0]), read_text(GetParam().answers()));
+    EXPECT_EQ(describe(*servers_[0]), read_text(GetParam().responses_file()));
     stop();
   }
 }
@@ -246,7 +247,7 @@ class ReleasedSnapshot : public ReleasedData {};
 TEST_P(ReleasedSnapshot, RestoresWhole) {
   ASSERT_NO_FATAL_FAILURE(unpack(GetParam().snapshot(), folder_));
   ASSERT_NO_FATAL_FAILURE(start(folder_, {"--restore-from=snapshot.db"}));
-  EXPECT_EQ(without_ids(describe(*servers_[0])), without_ids(read_text(GetParam().answers())));
+  EXPECT_EQ(without_ids(describe(*servers_[0])), without_ids(read_text(GetParam().responses_file())));
   check_writes_and_restart();
 }
 
@@ -503,7 +504,7 @@ TEST(IndexRecordsData, OpensWithoutAConversion) {
   EXPECT_EQ(call<api::LeaseTimeToLiveResponse>(server, "LeaseTimeToLive", lease).keys_size(), 1);
 }
 
-// The stopped ones come first: they record the answers.
+// The stopped ones come first: they record the responses.
 std::vector<Variant> variants(const std::string& release, const std::vector<std::string>& single_members,
                               const std::vector<std::string>& clusters) {
   std::vector<Variant> all;

@@ -49,7 +49,7 @@ class Lint : public testing::Test {
                Millis(300000));
   }
 
-  static bool says(const Ended& ended, const std::string& text) {
+  static bool printed(const Ended& ended, const std::string& text) {
     return ended.out.find(text) != std::string::npos;
   }
 
@@ -58,7 +58,7 @@ class Lint : public testing::Test {
 };
 
 TEST_F(Lint, AnErrorOfEachLanguageFailsInANewFileAndPassesInAnExemptOne) {
-  const std::vector<std::pair<std::string, std::string>> planted = {
+  const std::vector<std::pair<std::string, std::string>> bad_files = {
       {"core/new.cc", kBadCpp},
       {"core/unused.h", kBadCpp},
       {"tests/null_test.cc", "int f() {\n  int* p = nullptr;\n  return *p;\n}\n"},
@@ -66,17 +66,17 @@ TEST_F(Lint, AnErrorOfEachLanguageFailsInANewFileAndPassesInAnExemptOne) {
       {"tests/style.py", kBadStyle},
       {"scripts/types", kBadTypes}};
   std::string list;
-  for (const auto& [name, text] : planted) {
+  for (const auto& [name, text] : bad_files) {
     write(name, text);
     list.append(name).append("\n");
   }
   write("tests/types.py", kBadTypes);  // tests need no types
   const Ended failed = start("scripts/lint-new");
   EXPECT_EQ(failed.code, 1) << failed.err;
-  for (const auto& [name, text] : planted)
-    EXPECT_TRUE(says(failed, name + ":")) << name << "\n" << failed.out;
-  EXPECT_TRUE(says(failed, " 6 with findings")) << failed.out;
-  EXPECT_TRUE(says(start("scripts/lint-new", {root_ / "scripts/shell"}), " 1 with findings"));
+  for (const auto& [name, text] : bad_files)
+    EXPECT_TRUE(printed(failed, name + ":")) << name << "\n" << failed.out;
+  EXPECT_TRUE(printed(failed, " 6 with findings")) << failed.out;
+  EXPECT_TRUE(printed(start("scripts/lint-new", {root_ / "scripts/shell"}), " 1 with findings"));
 
   exempt(list);
   const Ended passed = start("scripts/lint-new");
@@ -89,7 +89,7 @@ TEST_F(Lint, AMovedFileStaysExemptAndItsNamesakeDoesNot) {
   EXPECT_EQ(start("scripts/lint-new").code, 0);
   write("tests/old.sh", kBadShell);
   const Ended failed = start("scripts/lint-new");
-  EXPECT_TRUE(says(failed, "tests/old.sh:") && says(failed, " 1 with findings")) << failed.out;
+  EXPECT_TRUE(printed(failed, "tests/old.sh:") && printed(failed, " 1 with findings")) << failed.out;
 }
 
 TEST_F(Lint, FindingsCountInNewHeadersOnly) {
@@ -98,7 +98,7 @@ TEST_F(Lint, FindingsCountInNewHeadersOnly) {
   exempt("core/header.h\n");
   EXPECT_EQ(start("scripts/lint-new").code, 0);
   exempt("");
-  EXPECT_TRUE(says(start("scripts/lint-new"), "core/header.h:"));
+  EXPECT_TRUE(printed(start("scripts/lint-new"), "core/header.h:"));
   // A file that does not compile was not checked.
   exempt("core/header.h\n");
   write("core/header.h", "#include \"missing.h\"\n");
@@ -109,14 +109,14 @@ TEST_F(Lint, TheCacheServesOtherCheckoutsAndPresetsUntilAnInputChanges) {
   write("core/inner.h", "\n");
   write("core/outer.h", "#include \"inner.h\"\n");
   write("core/new.cc", "#include \"outer.h\"\n#ifdef BAD\n" + kBadCpp + "#endif\n");
-  EXPECT_TRUE(says(start("scripts/lint-new"), " 0 from the cache, 0 with findings"));
+  EXPECT_TRUE(printed(start("scripts/lint-new"), " 0 from the cache, 0 with findings"));
   fs::rename(root_, root_.parent_path() / "other");
   root_.replace_filename("other");
   configure("dev", "-O1 -D_GLIBCXX_ASSERTIONS");
   const auto lint = [&] { return start("scripts/lint-new", {"--build", root_ / "build/dev"}); };
-  EXPECT_TRUE(says(lint(), " 1 from the cache, 0 with findings"));
+  EXPECT_TRUE(printed(lint(), " 1 from the cache, 0 with findings"));
   write(".clang-tidy", read_text(root_ / ".clang-tidy") + "# changed\n");
-  EXPECT_TRUE(says(lint(), " 0 from the cache, 0 with findings"));
+  EXPECT_TRUE(printed(lint(), " 0 from the cache, 0 with findings"));
   configure("dev", "-DBAD");
   EXPECT_EQ(lint().code, 1);
   configure("dev", "");
@@ -133,13 +133,13 @@ TEST_F(Lint, AFindingFailsCi) {
         "add_test(NAME tiny COMMAND true)\n");
   const Ended passed = start(".ci/run");
   EXPECT_EQ(passed.code, 0) << passed.out << passed.err;
-  EXPECT_TRUE(says(passed, "\n1 passed, 0 failed, 0 skipped\n")) << passed.out;
-  write("scripts/planted", kBadShell);
+  EXPECT_TRUE(printed(passed, "\n1 passed, 0 failed, 0 skipped\n")) << passed.out;
+  write("scripts/faulty", kBadShell);
   const Ended failed = start(".ci/run");
   EXPECT_EQ(failed.code, 1) << failed.err;
-  EXPECT_TRUE(says(failed, "scripts/planted:")) << failed.out;
+  EXPECT_TRUE(printed(failed, "scripts/faulty:")) << failed.out;
   EXPECT_EQ(start("dev", {"test"}).code, 0);
-  fs::remove(root_ / "scripts/planted");
+  fs::remove(root_ / "scripts/faulty");
   write("console/check", "#!/bin/sh\nexit 1\n");
   EXPECT_EQ(start(".ci/run").code, 1);
 }
@@ -155,12 +155,12 @@ TEST_F(Lint, TheFilesOfAUnitShareOneRunThatLosesNoFinding) {
     write("core/b.cc", "\n" + second);
     return start("scripts/lint-new");
   };
-  EXPECT_TRUE(says(lint(""), "2 new files in 1 runs, 0 from the cache, 0 with findings"));
+  EXPECT_TRUE(printed(lint(""), "2 new files in 1 runs, 0 from the cache, 0 with findings"));
   for (const char* finding :
        {kBadCpp.c_str(), "int f() { int* p = nullptr; return *p; }\n",
         "namespace n { int g(); } using n::g;\n", "int h(); void f() { int a = 0; a = h(); }\n"}) {
     const Ended failed = lint(finding);
-    EXPECT_TRUE(says(failed, "core/b.cc:2:") && says(failed, " in 1 runs")) << finding << failed.out;
+    EXPECT_TRUE(printed(failed, "core/b.cc:2:") && printed(failed, " in 1 runs")) << finding << failed.out;
   }
 }
 

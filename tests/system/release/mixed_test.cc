@@ -218,7 +218,7 @@ TEST_F(MixedUpgrade, KeepsLocksElectionsLeasesAndWatches) {
   }
 }
 
-TEST_F(MixedUpgrade, EachVersionHandsOverToAPreferredMemberOfTheOther) {
+TEST_F(MixedUpgrade, EachVersionTransfersLeadershipToAPreferredMemberOfTheOther) {
   if (runs_0_4(0)) GTEST_SKIP() << "only from 0.5.0 on";
   for (const size_t i : {0, 1}) {
     cluster_[i].setup().flags.push_back("--leader-priority=" + std::to_string(8 + i));

@@ -176,10 +176,10 @@ std::string describe_store(const Server& server) {
     api::LeaseTimeToLiveRequest request;
     request.set_id(lease.id());
     request.set_keys(true);
-    const auto answer = call<api::LeaseTimeToLiveResponse>(server, "LeaseTimeToLive", request);
+    const auto time_to_live = call<api::LeaseTimeToLiveResponse>(server, "LeaseTimeToLive", request);
     const std::string name = "lease " + std::to_string(lease.id()) + " ";
-    unordered.insert(name + "granted " + std::to_string(answer.grantedttl()));
-    for (const std::string& key : answer.keys()) unordered.insert(name + key);
+    unordered.insert(name + "granted " + std::to_string(time_to_live.grantedttl()));
+    for (const std::string& key : time_to_live.keys()) unordered.insert(name + key);
   }
   const auto members = call<api::MemberListResponse>(server, "MemberList", api::MemberListRequest());
   for (const auto& member : members.members()) unordered.insert("member " + member.ShortDebugString());

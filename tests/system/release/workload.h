@@ -1,5 +1,5 @@
 // What the committed data directories were written with, and how a member's state is compared. The recorded
-// answers depend on both: add a function for a new release, and leave these as they are.
+// responses depend on both: add a function for a new release, and leave these as they are.
 #pragma once
 
 #include "support/process_server/server.h"

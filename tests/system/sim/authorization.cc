@@ -224,7 +224,7 @@ void Authorization::probe(const AccountRef& account) {
             " ms for " + account->name + (account->ending.empty() ? "" : " after " + account->ending);
     send(member, account->token, method, request,
          [this, account, is_allowed, is_local, what, is_behind = cannot_follow(member)](RemoteCall& c) {
-           // Only a call that has passed the check is told that something is missing.
+           // Only a call that has passed the check learns that something is missing.
            const bool is_served = c.ok() || c.text == "etcdserver: member not found" ||
                                   c.text == "etcdserver: key not found" ||
                                   c.text == "etcdserver: requested lease not found";

@@ -47,7 +47,7 @@ class Scenario {
     while (problem_.empty() && rig_.time.now() < expiry_ns + hiccups_ns_ + 2 * kSecond)
       rig_.time.run_for(100 * kMs);
     server::Server& leader = replica(rig_.leader() % rig_.size());
-    if (leader.state().lessor.exists(kAbandoned)) fail("the abandoned lease lives");
+    if (leader.state().lessor.exists(kAbandoned)) fail("the abandoned lease still exists");
     if (!leader.state().lessor.exists(kRenewed)) fail("the renewed lease has ended");
     is_over_ = true;
     finish_calls();

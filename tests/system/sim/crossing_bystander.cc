@@ -67,7 +67,7 @@ void Bystander::judge(const std::string& method, const RemoteCall& call, uint64_
   if (is_sick && method == "KV/Put" && has_large_entry_ && s_.slow_sync_ns != 0 &&
       (call.ok() || call.text.starts_with("etcdserver: request timed out")))
     return;
-  // A leader refuses the writes that its log could not take, and then hands over.
+  // A leader refuses the writes that its log could not take, and then transfers leadership.
   if (method == "KV/Put" && s_.had_full_log && call.text.ends_with("database space exceeded") &&
       !std::exchange(was_refused_space_, true))
     return;

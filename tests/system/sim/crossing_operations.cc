@@ -51,7 +51,7 @@ void defragment(Scene& s, size_t client) {
   until_done(s, client, kSick, "Maintenance/Defragment", api::DefragmentRequest());
 }
 
-// A member with a full engine refuses, and says to save from another one.
+// A member with a full engine refuses, and its error advises saving from another one.
 void save_snapshot_at(Scene& s, size_t member) {
   s.call(
       s.rig.client(), member, "Maintenance/Snapshot", api::SnapshotRequest(), [&s, member](RemoteCall& call) {
@@ -104,12 +104,12 @@ void hash(Scene& s, size_t client) {
 void replay_at(Scene& s, size_t client, size_t member) {
   const std::string end = "data0" + std::to_string(client);  // watchers of one range would share their reads
   // With several clients, each event needs a look-up of its previous value.
-  const bool is_alone = s.clients.size() == 1;
-  const int64_t from = is_alone ? 2 : s.last_data_revision;
+  const bool is_only_client = s.clients.size() == 1;
+  const int64_t from = is_only_client ? 2 : s.last_data_revision;
   const auto stream =
       s.watch(*s.clients[client], member,
               {.key = kAllData.key, .range_end = end, .start_revision = from, .prev_kv = true});
-  const auto events = std::make_shared<size_t>(is_alone ? 0 : kDataKeys);
+  const auto events = std::make_shared<size_t>(is_only_client ? 0 : kDataKeys);
   stream->on_over = [&s, client, events] {
     if (!s.is_over && *events != 2 * kDataKeys)
       s.after(200 * kMs, [&s, client] { replay_at(s, client, kHealthy); });

@@ -88,7 +88,7 @@ class Crossing {
     for (size_t member : {Scene::kSick, size_t{1}})
       bystanders_.emplace_back(s_, member, operation_.is_large_entry);
     s_.bystander_client = &bystanders_.front().client();
-    // Until the engine has synced, memory answers every read.
+    // Until the engine has synced, memory serves every read.
     const bool reads_engine = s_.sick().options.cache_bytes == 0;
     if (reads_engine) run_for(11 * kSec);
     if (operation_.prepare != nullptr) operation_.prepare(s_);

@@ -123,7 +123,7 @@ class Scenario {
     put("list/large", dice_.between(40, 300) * kK);
     put("value", value_bytes_);
     put("small", 10);
-    rig_.time.run_for(6 * kSecond);  // until the engine has synced, memory answers every read
+    rig_.time.run_for(6 * kSecond);  // until the engine has synced, memory serves every read
     return true;
   }
 

@@ -69,7 +69,7 @@ class Scenario {
     for (size_t n = sick; n < rig_.size(); ++n) {
       if (!exists(nth(sick), lease_of(nth(n)))) fail("a renewed lease has ended");
     }
-    if (exists(nth(sick), kAbandonedLease)) fail("the abandoned lease lives");
+    if (exists(nth(sick), kAbandonedLease)) fail("the abandoned lease still exists");
     if (writes_ < 20) fail("too few writes");
     double misses = 0;
     for (size_t i = 0; i < rig_.size(); ++i) misses += test::cache_misses(*rig_.member(i).node);
@@ -144,7 +144,7 @@ class Scenario {
     rig_.client_machine().at(rig_.client_machine().now() + ns, std::move(task));
   }
 
-  // A client gives its lease up if a renewal gets no response. A healthy majority must answer it.
+  // A client gives its lease up if a renewal gets no response. A healthy majority must respond to it.
   void renew(size_t member) {
     const auto call = rig_.client().call(rig_.member(member).client_url, "/etcdserverpb.Lease/LeaseKeepAlive",
                                          api::LeaseKeepAliveRequest{.ID = lease_of(member)}, 15 * kSecond);

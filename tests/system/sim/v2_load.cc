@@ -42,10 +42,11 @@ std::string check_key(const std::vector<const V2Record*>& records) {
     if (r->wrote) writes[r->index] = r;
     if (!r->request.value.empty()) writers[r->request.value] = r;
     if (r->wrote && !r->request.deletes()) index_of_value[r->request.value] = r->index;
-    if (!r->answered && r->request.deletes()) first_unknown_delete = std::min(first_unknown_delete, r->floor);
+    if (!r->has_response && r->request.deletes())
+      first_unknown_delete = std::min(first_unknown_delete, r->floor);
   }
   for (const V2Record* r : records) {
-    if (!r->answered || r->compare_failed) continue;
+    if (!r->has_response || r->compare_failed) continue;
     const uint64_t position = r->wrote ? r->index - 1 : r->index;
     const auto next = writes.upper_bound(position);
     const V2Record* last = next == writes.begin() ? nullptr : std::prev(next)->second;
@@ -56,7 +57,7 @@ std::string check_key(const std::vector<const V2Record*>& records) {
       continue;
     }
     const auto writer = writers.find(r->saw->value);
-    if (writer == writers.end() || (writer->second->answered && !writer->second->wrote))
+    if (writer == writers.end() || (writer->second->has_response && !writer->second->wrote))
       return describe(*r) + " saw a value that nobody wrote";
     if (index_of_value.try_emplace(r->saw->value, r->saw->modified).first->second != r->saw->modified)
       return describe(*r) + " saw a value that was written twice";
@@ -75,8 +76,8 @@ std::string check_v2(const std::vector<V2Record>& history) {
   std::set<uint64_t> indexes;
   std::map<std::string, std::vector<const V2Record*>> by_key;
   for (const V2Record& r : history) {
-    if (r.answered && r.index < r.floor + (r.wrote ? 1 : 0))
-      return describe(r) + " began after index " + std::to_string(r.floor) + " was answered";
+    if (r.has_response && r.index < r.floor + (r.wrote ? 1 : 0))
+      return describe(r) + " began after index " + std::to_string(r.floor) + " was returned";
     if (r.wrote && !indexes.insert(r.index).second) return describe(r) + " has the index of another write";
     if (r.request.path != kExpiring) by_key[r.request.path].push_back(&r);
   }
@@ -141,7 +142,7 @@ void V2Load::on_response(size_t number, const plugin::Buffer& message) {
   v2::Response response;
   if (!v2::decode(message, &response)) throw std::runtime_error("an undecodable v2 response");
   const std::string_view json(response.body.chars(), response.body.size());
-  r.answered = true;
+  r.has_response = true;
   r.index = response.index;
   r.wrote = response.ok() && !r.request.quorum;
   r.compare_failed = response.status == 412;
@@ -168,7 +169,7 @@ void V2Load::read_all() {
 
 bool V2Load::has_read_all() const {
   return std::all_of(history.begin() + static_cast<ptrdiff_t>(first_final_read_), history.end(),
-                     [](const V2Record& r) { return r.answered; });
+                     [](const V2Record& r) { return r.has_response; });
 }
 
 std::string V2Load::verdict(bool clocks_were_right) const {

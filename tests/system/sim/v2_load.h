@@ -19,9 +19,9 @@ struct V2Record {
     uint64_t modified = 0;
   };
   v2::Request request;
-  uint64_t floor = 0;  // the highest index that had been answered when it began
-  // The rest is known if it was answered.
-  bool answered = false;
+  uint64_t floor = 0;  // the highest index in any response when it began
+  // The rest is known if it got a response.
+  bool has_response = false;
   bool wrote = false;
   bool compare_failed = false;  // it shows no node
   uint64_t index = 0;
@@ -42,7 +42,7 @@ class V2Load {
   // After the faults: reads every key at every member.
   void read_all();
   bool has_read_all() const;
-  // What check_v2() says, or that a key has outlived its TTL, which counts by the wall clock.
+  // What check_v2() reports, or that a key has outlived its TTL, which counts by the wall clock.
   std::string verdict(bool clocks_were_right) const;
 
   std::vector<V2Record> history;

@@ -11,17 +11,18 @@ using v2::Action;
 
 V2Record set(const std::string& value, uint64_t index, std::optional<Node> saw = {}) {
   return {.request = {.action = Action::kSet, .path = "/a", .value = value},
-          .answered = true,
+          .has_response = true,
           .wrote = true,
           .index = index,
           .saw = std::move(saw)};
 }
 
 V2Record get(uint64_t index, std::optional<Node> saw, uint64_t floor = 0) {
-  return {.request = {.path = "/a"}, .floor = floor, .answered = true, .index = index, .saw = std::move(saw)};
+  return {
+      .request = {.path = "/a"}, .floor = floor, .has_response = true, .index = index, .saw = std::move(saw)};
 }
 
-TEST(V2Check, AcceptsWhatAnUnansweredWriteExplains) {
+TEST(V2Check, AcceptsWhatAWriteWithoutAResponseExplains) {
   const V2Record lost_set{.request = {.action = Action::kSet, .path = "/a", .value = "y"}};
   const V2Record lost_delete{.request = {.action = Action::kDelete, .path = "/a"}};
   EXPECT_EQ(check_v2({set("x", 4), lost_set, get(5, Node{"y", 5})}), "");

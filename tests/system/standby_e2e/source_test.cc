@@ -10,8 +10,8 @@ class SingleSource : public testing::Test {
   static std::string ctl(const Server& server, const std::string& line) {
     return outcome(server.endpoint(), line);
   }
-  static testing::AssertionResult soon_says(const Server& server, const std::string& line,
-                                            const std::string& part) {
+  static testing::AssertionResult soon_prints(const Server& server, const std::string& line,
+                                              const std::string& part) {
     std::string text;
     return testing::AssertionResult(wait_until(60s, [&] { return has(text = ctl(server, line), part); }))
            << text;
@@ -25,7 +25,7 @@ class SingleSource : public testing::Test {
     EXPECT_HAS(ctl(source_, "snapshot save " + seed_), "0 Snapshot saved");
     standby.setup().flags = {"--restore-from=" + seed_, "--standby-of=" + source_.client_url()};
     ASSERT_TRUE(standby.start()) << standby.log();
-    ASSERT_TRUE(soon_says(standby, "standby status", "equal at revision"));
+    ASSERT_TRUE(soon_prints(standby, "standby status", "equal at revision"));
   }
   static client::Client connect(const Server& server) {
     return client::Client(
@@ -49,13 +49,13 @@ TEST_F(SingleSource, ALargeDeleteAndALargeBacklogAreFollowed) {
   fill(500, 100, 10);
   ASSERT_NO_FATAL_FAILURE(start(standby_));
   EXPECT_EQ(ctl(source_, "del --prefix many/ --command-timeout=30s"), "0 50000\n");
-  EXPECT_TRUE(soon_says(standby_, "put k v", "0 OK"));
+  EXPECT_TRUE(soon_prints(standby_, "put k v", "0 OK"));
   standby_.stop();
   // From etcd, this is more than one message can hold.
   fill(source_kind().ours ? 30 : 300, 1, 1'000'000);
   ASSERT_TRUE(standby_.start());
-  EXPECT_TRUE(soon_says(standby_, "put k v", "0 OK"));
-  EXPECT_TRUE(soon_says(standby_, "standby promote", "took over"));
+  EXPECT_TRUE(soon_prints(standby_, "put k v", "0 OK"));
+  EXPECT_TRUE(soon_prints(standby_, "standby promote", "took over"));
 }
 
 TEST_F(SingleSource, OneThatWasRestoredWithABumpIsFollowed) {
@@ -88,7 +88,7 @@ TEST_F(SingleSource, ALostOneIsAFindingAndEndsWatches) {
   pb::WatchResponse response;
   EXPECT_FALSE((*watch)->read_within(response, 60s));
   EXPECT_EQ((*watch)->status().message, "etcdserver: no leader");
-  EXPECT_TRUE(soon_says(standby_, "standby status", "Problem:     etcdserver: the standby cannot reach"));
+  EXPECT_TRUE(soon_prints(standby_, "standby status", "Problem:     etcdserver: the standby cannot reach"));
   EXPECT_EQ(ctl(standby_, "status")[0], '1');
   EXPECT_EQ(http_status(standby_, "/readyz") + http_status(standby_, "/livez"), "503200");
 
@@ -99,7 +99,7 @@ TEST_F(SingleSource, ALostOneIsAFindingAndEndsWatches) {
   ASSERT_TRUE(promotion.wait(60s));
   EXPECT_HAS(promotion.err(), "the promotion has stopped");
   ASSERT_TRUE(source_.start());
-  EXPECT_TRUE(soon_says(standby_, "status", "Nothing needs attention"));
+  EXPECT_TRUE(soon_prints(standby_, "status", "Nothing needs attention"));
 }
 
 TEST_F(SingleSource, AFullOneShowsItsAlarmAndTheCure) {
@@ -108,13 +108,13 @@ TEST_F(SingleSource, AFullOneShowsItsAlarmAndTheCure) {
   ASSERT_TRUE(source_.start());
   ASSERT_NO_FATAL_FAILURE(start(standby_));
   EXPECT_HAS(connect(standby_).put("k", std::string(600'000, 'x')).status().message, "space exceeded");
-  EXPECT_TRUE(soon_says(standby_, "alarm list", "NOSPACE"));
+  EXPECT_TRUE(soon_prints(standby_, "alarm list", "NOSPACE"));
   EXPECT_HAS(ctl(standby_, "standby status"), "disarm the alarm there");
   EXPECT_HAS(ctl(standby_, "status"), "NOSPACE");
   EXPECT_HAS(ctl(standby_, "alarm disarm"), "is the source's");
   EXPECT_EQ(http_status(standby_, "/health"), "503");
   ctl(source_, "alarm disarm");
-  EXPECT_TRUE(soon_says(standby_, "status", "Nothing needs attention"));
+  EXPECT_TRUE(soon_prints(standby_, "status", "Nothing needs attention"));
 }
 
 TEST_F(SingleSource, AFenceIsNamedEverywhereAndItsLossIsNoticed) {
@@ -128,7 +128,7 @@ TEST_F(SingleSource, AFenceIsNamedEverywhereAndItsLossIsNoticed) {
   EXPECT_HAS(ctl(source_, "status -w json"), "Do not disarm");
   EXPECT_HAS(ctl(standby_, "status"), "Nothing needs attention");
   ctl(source_, "alarm disarm");
-  EXPECT_TRUE(soon_says(standby_, "status -w json", "two clusters accept writes"));
+  EXPECT_TRUE(soon_prints(standby_, "status -w json", "two clusters accept writes"));
   EXPECT_HAS(ctl(standby_, "standby status"), "The source is not fenced");
 }
 

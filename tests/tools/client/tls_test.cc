@@ -209,7 +209,7 @@ TEST(HostsFile, GivesEveryAddressOfAName) {
   EXPECT_EQ(target_from_hosts_file("kv.test", 2379, dir / "absent"), "");
 }
 
-// Moves the process to a network of its own, whose name server never answers and whose hosts file is
+// Moves the process to a network of its own, whose name server never responds and whose hosts file is
 // dir/hosts. REQUIRES: it has one thread.
 bool isolate(const test::TempDir& dir) {
   test::write_text(dir / "resolv.conf", "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n");

@@ -72,7 +72,7 @@ class Commands(Case):
         self.assertTrue(link.is_symlink())
         self.assertIn("# quoratectl export: end", target.read_text())
 
-    def test_export_says_that_o_names_a_file(self):
+    def test_export_explains_that_o_names_a_file(self):
         with contextlib.chdir(self.folder):
             self.ctl("export", "/app/", "-o", "json")
         self.assertIn('The file is "json"; to choose the format, use --format=json', self.err)

@@ -1,4 +1,4 @@
-"""What `status` and /metrics say of TLS files and of clients' certificates."""
+"""What `status` and /metrics report about TLS files and of clients' certificates."""
 import base64
 import json
 import re
@@ -100,7 +100,7 @@ class Certificates(ClusterTest):
         [member] = self.start(1, ca="new", host="127.0.0.2")
         self.assertEqual(set(re.findall(r"^quorate_tls_file_problem.* (\d)$", member.get("/metrics")[2], re.M)), {"0"})
 
-    def test_short_lives_and_retired_roots_are_quiet(self):
+    def test_short_lifetimes_and_retired_roots_are_quiet(self):
         [member] = self.start(1)
         self.issue("retired", "retired", (-2000, -1))
         self.install("m0.ca", "retired.crt", "old.crt", "new.crt")

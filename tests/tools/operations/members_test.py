@@ -26,7 +26,7 @@ class Members(ClusterTest):
     def promote(self, name):
         wait_until(lambda: "promoted in" in self.ctl(f"member promote {name}", code=None), "a promotion", pause=0.2)
 
-    def restore_alone(self, founder, backup):
+    def restore_single_member(self, founder, backup):
         (self.folder / "x.db").unlink(missing_ok=True)
         shutil.rmtree(self.folder / "restored", ignore_errors=True)
         self.ctl(f"backup restore --from={backup} --output=x.db")
@@ -38,14 +38,15 @@ class Members(ClusterTest):
         [m0] = self.start(1)
         self.read_until(self.spawn("backup run --to=early --interval=200ms"), "stored the snapshot")
         wait_until(lambda: self.spawn("backup verify --from=early").wait() == 0, "a change file", pause=0.2)
-        self.assertNotIn("leaves out", self.restore_alone(m0, "early"))
+        self.assertNotIn("leaves out", self.restore_single_member(m0, "early"))
         m1 = self.cluster.add_learner()
         m1.start(JOIN)
         self.promote("m1")
         left_out = f"m1={m1.urls['peer']}"
-        wait_until(lambda: left_out in self.restore_alone(m0, "early"), "the list in a change file", SECONDS, 0.3)
+        wait_until(lambda: left_out in self.restore_single_member(m0, "early"), "the list in a change file",
+                   SECONDS, 0.3)
         self.read_until(self.spawn("backup run --to=late --interval=200ms"), "stored the snapshot")
-        self.assertIn(left_out, self.restore_alone(m0, "late"))
+        self.assertIn(left_out, self.restore_single_member(m0, "late"))
 
     def test_status_names_a_dead_endpoint_that_is_no_member(self):
         m0, m1 = self.plan(2)

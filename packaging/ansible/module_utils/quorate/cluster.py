@@ -21,7 +21,7 @@ _FORBID_OTHER_RESTARTS = {"unreachable", "not-checked", "not-started", "no-leade
 
 @dataclass
 class Status:
-    """The output of `quoratectl status -w json`. It is empty if no member has answered."""
+    """The output of `quoratectl status -w json`. It is empty if no member has responded."""
 
     members: list[dict[str, Any]] = field(default_factory=list)
     findings: list[dict[str, Any]] = field(default_factory=list)

@@ -16,7 +16,7 @@ class Operations:
     def __init__(self, layout: Layout, program: str, seconds: int) -> None:
         self._layout, self._program, self._seconds = layout, program, seconds
         # For a state that should be there already. It outlasts an election, and the 5 s of --strict-reconfig-check.
-        self._patience = min(seconds, 60)
+        self._check_timeout = min(seconds, 60)
 
     def _cluster(self, name: str) -> Cluster:
         return Cluster(self._layout, name, self._program)
@@ -42,7 +42,7 @@ class Operations:
     def await_turn(self, host: str) -> dict[str, Any]:
         member = self._member(host)
         cluster = self._cluster(member.cluster)
-        if obstacles := wait_for(lambda: cluster.status().obstacles_to_restart(member.name), self._patience):
+        if obstacles := wait_for(lambda: cluster.status().obstacles_to_restart(member.name), self._check_timeout):
             raise Refusal(f"{member.name} is not restarted. {' '.join(obstacles)} Repair that, and repeat the run.")
         return {"changed": False}
 
@@ -69,7 +69,7 @@ class Operations:
             else:
                 words = ["replace", member.name, "--no-wait", f"--peer-urls={member.peer_url}"]
             return [cluster.attempt("member", *words).stderr.strip() or "The member list has not changed yet."]
-        if obstacles := wait_for(attempt, self._patience):
+        if obstacles := wait_for(attempt, self._check_timeout):
             raise Refusal(f"Cannot add {member.name}. {obstacles[0]}")
         return {"initial_cluster": ",".join(entries)}
 
@@ -112,7 +112,7 @@ class Operations:
             if not status.has_quorum:
                 return [status.error, *(finding["message"] for finding in status.findings)]
             return [f"{name} does not answer at its client URL." for name in names if not status.is_up(name)]
-        if left := wait_for(obstacles, self._patience):
+        if left := wait_for(obstacles, self._check_timeout):
             raise Refusal(f"The cluster {cluster} does not serve. {' '.join(filter(None, left))}")
         if self._layout.journal.read(f"cluster-{cluster}") is None:
             self._layout.journal.write(f"cluster-{cluster}", {})
