@@ -163,7 +163,7 @@ class Server {
       socket_.send(client, "retry " + std::to_string(port_of(node_.status().leader)));
   }
 
-  // A new node must answer the leader before it has applied the leader's port. 0: unknown.
+  // A new node must respond to the leader before it has applied the leader's port. 0: unknown.
   Port port_of(raft::NodeId id) { return counter_.ports.contains(id) ? counter_.ports[id] : senders_[id]; }
 
   const raft::NodeId id_;

@@ -12,7 +12,7 @@ done
 start() { "$counter" serve "$1" "${ports[$1]}" "$work/$1" "${@:2}" & pids[$1]=$!; }
 crash() { kill -9 "${pids[$1]}"; wait "${pids[$1]}" 2>/dev/null || true; }
 call() { "$counter" call "${ports[$1]}" "${@:2}"; }
-expect() { # PATTERN NODE REQUEST...: repeats a request that changes nothing until it is answered so
+expect() { # PATTERN NODE REQUEST...: repeats a request that changes nothing until the response matches
   local deadline=$((SECONDS + 60)) response
   until response=$(call "${@:2}" 2>&1) && [[ $response =~ $1 ]]; do
     ((SECONDS < deadline)) || { echo "FAILED: ${*:2}: expected $1, got $response" && exit 1; }

@@ -189,7 +189,7 @@ class FrameSession final : public Counted<ClientSession> {
   // False: the peer has broken the protocol.
   bool handle(const Frame& frame, std::string_view payload) {
     if (!std::exchange(is_ready_, true) && events_ != nullptr) events_->on_ready();
-    if (frame.type == kPing) answer_ping();
+    if (frame.type == kPing) acknowledge_ping();
     if (frame.type == kDrain && !std::exchange(is_draining_, true) && events_ != nullptr)
       events_->on_draining();
     ByteView text;
@@ -227,7 +227,7 @@ class FrameSession final : public Counted<ClientSession> {
     return true;
   }
 
-  void answer_ping() {
+  void acknowledge_ping() {
     const uint64_t now = connection_->now_ns();
     if (last_ping_ != 0 && now - last_ping_ < limits_.keepalive_min_time_ns) drain();
     last_ping_ = now;
