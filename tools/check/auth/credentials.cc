@@ -18,7 +18,7 @@ using plugin::TokenIssuer;
 using plugin::TokenVerifier;
 
 // A plugin whose backend is down refuses everything, which proves nothing.
-void require_decided(const AuthAnswer& result) {
+void require_decided(const AuthResult& result) {
   require_refused(result);
   if (result.status.code() != Code::kInvalid && result.status.code() != Code::kNotFound)
     skip("the plugin could not decide: " + describe(result.status));
@@ -45,10 +45,10 @@ void check_valid_login(const Target& target) {
   const std::string user = setting(target, "user"), password = secret(target, "password");
   if (user.empty() || password.empty()) skip("give --user and --password");
   step("a login with --user and --password");
-  const AuthAnswer first = log_in(verifier, user, password);
+  const AuthResult first = log_in(verifier, user, password);
   require_accepted(first);
   step("the same login again");
-  const AuthAnswer second = log_in(verifier, user, password);
+  const AuthResult second = log_in(verifier, user, password);
   require_accepted(second);
   require(is_same(first.principal, second.principal),
           "it gave " + show(second.principal) + " after " + show(first.principal));
@@ -74,12 +74,12 @@ void check_wrong_passwords(const Target& target) {
   if (user.empty() || password.empty()) skip("give --user and --password");
   std::mt19937_64 random(target.seed);
   step("a login with --user and --password");
-  const AuthAnswer right = log_in(verifier, user, password);
+  const AuthResult right = log_in(verifier, user, password);
   require_accepted(right);
   // A valid login after each wrong one resets the count that would lock the account.
   const auto attempt = [&](const std::string& what, const std::string& name, const std::string& wrong) {
     step("a login " + what);
-    const AuthAnswer result = log_in(verifier, name, wrong);
+    const AuthResult result = log_in(verifier, name, wrong);
     // Another name may be that of another account with the same password.
     if (name == user || (result.status.ok() && is_same(result.principal, right.principal)))
       require_refused(result);
@@ -104,7 +104,7 @@ void check_unknown_tokens(const Target& target) {
   const Instance instance(target);
   auto* verifier = instance.need<TokenVerifier>();
   step("verifying a token that nobody issued");
-  const AuthAnswer unknown = verify(verifier, kUnknownToken);
+  const AuthResult unknown = verify(verifier, kUnknownToken);
   require_decided(unknown);
   require_code(unknown.status, Code::kNotFound, "verify_token() of another plugin's token");
   // The last is a JWT for root with "alg":"none".
@@ -128,7 +128,7 @@ void check_valid_token(const Target& target) {
   std::mt19937_64 random(target.seed);
   std::vector<NearMiss> misses = near_tokens(token, target.thorough ? 2000 : 40, random);
   if (auto* issuer = instance.find<TokenIssuer>()) {
-    const AuthAnswer other = issue(issuer, {"root", false, {}, 7});
+    const AuthResult other = issue(issuer, {"root", false, {}, 7});
     if (other.status.ok()) add_splices(token, other.text, &misses);
   }
   for (const NearMiss& miss : misses) {
@@ -179,7 +179,7 @@ void check_issuer(const Target& target) {
   const char* lacking = nullptr;
   for (const Principal& principal : principals) {
     step("issuing a token for " + show(principal));
-    const AuthAnswer token = issue(issuer, principal);
+    const AuthResult token = issue(issuer, principal);
     if (!token.status.ok()) {
       declined = token.status;
       continue;
@@ -187,7 +187,7 @@ void check_issuer(const Target& target) {
     has_issued = true;
     if (verifier == nullptr) continue;
     step("verifying the token of " + show(principal) + " at a second instance of the plugin");
-    const AuthAnswer result = verify(verifier, token.text);
+    const AuthResult result = verify(verifier, token.text);
     require_accepted(result);
     require(is_same(result.principal, principal), "the token turned into " + show(result.principal));
     require(result.principal.auth_revision == 0 || result.principal.auth_revision == principal.auth_revision,
@@ -244,10 +244,10 @@ struct Requests {
   void new_token(uint64_t number) const {
     if (issuer == nullptr || tokens == nullptr) return;
     const Principal principal{"user" + std::to_string(number), false, {}, 7};
-    if (const AuthAnswer issued = issue(issuer, principal); issued.status.ok())
+    if (const AuthResult issued = issue(issuer, principal); issued.status.ok())
       require_principal(verify(tokens, issued.text), principal);
   }
-  static void require_principal(const AuthAnswer& result, const Principal& expected) {
+  static void require_principal(const AuthResult& result, const Principal& expected) {
     require_accepted(result);
     require(is_same(result.principal, expected),
             "it gave " + show(result.principal) + ", not " + show(expected));
@@ -257,7 +257,7 @@ struct Requests {
   TokenVerifier* const tokens;
   TokenIssuer* const issuer;
   const std::string user, password, token;
-  AuthAnswer of_login, of_token;
+  AuthResult of_login, of_token;
 };
 
 // Runs each job on a thread of its own, again and again. A race needs many rounds, and a password hash makes
@@ -310,9 +310,9 @@ void check_unreadable_files(const Target& target) {
     requests.wrong_login();
     requests.unknown_login();
     requests.wrong_token();
-    for (const AuthAnswer& result :
-         {requests.has_login() ? log_in(requests.passwords, requests.user, requests.password) : AuthAnswer(),
-          requests.token.empty() ? AuthAnswer() : verify(requests.tokens, requests.token)}) {
+    for (const AuthResult& result :
+         {requests.has_login() ? log_in(requests.passwords, requests.user, requests.password) : AuthResult(),
+          requests.token.empty() ? AuthResult() : verify(requests.tokens, requests.token)}) {
       require(code != Code::kIo ||
                   (result.status.code() != Code::kInvalid && result.status.code() != Code::kNotFound),
               "valid credentials got " + describe(result.status) + "; that code says that they are at fault");
@@ -366,14 +366,14 @@ Workloads credential_workloads(const Target& target, const Instance& instance) {
   add(passwords != nullptr, "logins of distinct unknown users", kDistinctInputs,
       [=](uint64_t number) { log_in(passwords, distinct_name(number), kWrongPassword); });
   add(issuer != nullptr, "tokens issued for distinct users", kDistinctInputs, [=](uint64_t number) {
-    const AuthAnswer issued = issue(issuer, {distinct_name(number), number % 2 == 0, {}, 7});
+    const AuthResult issued = issue(issuer, {distinct_name(number), number % 2 == 0, {}, 7});
     if (issued.status.ok() && tokens != nullptr) verify(tokens, issued.text);
   });
   return all;
 }
 
 std::string credential_verdicts(const Target& target, const Instance& instance) {
-  const auto verdict = [](const AuthAnswer& result) {
+  const auto verdict = [](const AuthResult& result) {
     return (result.status.ok() ? show(result.principal) : plugin::code_name(result.status.code())) + "; ";
   };
   std::string text;

@@ -29,12 +29,12 @@ Status call_on_loop(const char* method, const std::string& what, const std::func
 
 struct Sink final : plugin::PrincipalSink {
   void principal(const plugin::PrincipalInfo& info) noexcept override {
-    if (!result) result = host::AuthAnswer::of_principal(info);
+    if (!result) result = host::AuthResult::of_principal(info);
   }
-  std::optional<host::AuthAnswer> result;
+  std::optional<host::AuthResult> result;
 };
 
-AuthAnswer identify(plugin::Identity* identity, const std::string& certificate_name, int64_t uid) {
+AuthResult identify(plugin::Identity* identity, const std::string& certificate_name, int64_t uid) {
   const plugin::TransportLimits limits;
   static uint64_t last_id = 0;
   Lender lend;
@@ -49,7 +49,7 @@ AuthAnswer identify(plugin::Identity* identity, const std::string& certificate_n
   connection.limits = &limits;
   const std::string what =
       "identify() for the certificate name " + quote(certificate_name) + " and uid " + std::to_string(uid);
-  AuthAnswer result;
+  AuthResult result;
   const Status outcome = call_on_loop("identify()", what, [&] {
     Sink sink;
     Status status = identity->identify(connection, &sink);
@@ -75,7 +75,7 @@ void check_identity(const Target& target) {
   require_prompt_calls("identify()", [&](int i) { (void)identify(identity, "", 1000 + i); });
 }
 
-AuthAnswer identify_by_uris(plugin::CertificateIdentity* identity, const std::vector<std::string>& uris) {
+AuthResult identify_by_uris(plugin::CertificateIdentity* identity, const std::vector<std::string>& uris) {
   step("identify() for a certificate with " + std::to_string(uris.size()) + " URIs" +
        (uris.empty() ? "" : ", first " + quote(uris[0])));
   Lender lend;
@@ -93,7 +93,7 @@ AuthAnswer identify_by_uris(plugin::CertificateIdentity* identity, const std::ve
   const Status status = screened(no_block("identify()", [&] {
     return identity->identify(connection, {.uris = {views.data(), views.size()}, .chain = {&der, 1}}, &sink);
   }));
-  if (!status.ok()) return AuthAnswer::of(status);
+  if (!status.ok()) return AuthResult::of(status);
   if (!sink.result) fail("identify() returned ok without giving the sink a principal");
   require(sink.result->status.ok(), std::string("the plugin ") + sink.result->status.text());
   return *sink.result;
@@ -113,9 +113,9 @@ void check_certificates(const Target& target) {
   std::vector<std::vector<std::string>> others = {{std::string(uri).insert(path, ".other.test")},
                                                   {std::string(uri).insert(domain, "x")}};
   if (uri.starts_with("spiffe:")) others.insert(others.end(), {{uri, foreign}, {foreign, uri}});
-  const AuthAnswer guest = identify_by_uris(identity, {});
+  const AuthResult guest = identify_by_uris(identity, {});
   for (const auto& uris : others) {
-    const AuthAnswer result = identify_by_uris(identity, uris);
+    const AuthResult result = identify_by_uris(identity, uris);
     if (!result.principal.groups.empty() && result.principal.groups != guest.principal.groups)
       require_refused(result);
   }
@@ -129,7 +129,7 @@ void check_valid_identity(const Target& target) {
   if (std::from_chars(text.data(), text.data() + text.size(), uid).ptr != text.data() + text.size())
     skip("--uid is not a number");
   if (name.empty() && uid < 0) skip("give --certificate-name or --uid of a client that the plugin knows");
-  const AuthAnswer anonymous = identify(identity, "", -1), known = identify(identity, name, uid);
+  const AuthResult anonymous = identify(identity, "", -1), known = identify(identity, name, uid);
   require_ok(known.status, "identify()");
   if (anonymous.status.ok() && is_same(anonymous.principal, known.principal))
     skip("a client without a certificate or a uid is identified as the same user");
@@ -140,7 +140,7 @@ void check_valid_identity(const Target& target) {
     others.insert(others.end(), {{name + "x", -1}, {"x" + name, -1}, {name.substr(0, name.size() - 1), -1}});
   if (uid >= 0) others.emplace_back("", uid + 65536);
   for (const auto& [other_name, other_uid] : others) {
-    const AuthAnswer result = identify(identity, other_name, other_uid);
+    const AuthResult result = identify(identity, other_name, other_uid);
     require(!result.status.ok() || !is_same(result.principal, known.principal),
             "the client was taken for " + show(known.principal));
     require_ok(identify(identity, name, uid).status, "identify() of the known client");

@@ -26,7 +26,7 @@ std::atomic<int> held_completions{0};
 // Shared by the check and the completion, which the plugin may keep for as long as it likes.
 class Outcome {
  public:
-  void complete(AuthAnswer result, std::string fault) {
+  void complete(AuthResult result, std::string fault) {
     const std::lock_guard lock(mutex_);
     if (result_) return;  // the first one counts
     result_ = std::move(result);
@@ -36,7 +36,7 @@ class Outcome {
   }
 
   // Fails the check if the plugin has broken a rule of Completion.
-  AuthAnswer wait() {
+  AuthResult wait() {
     std::unique_lock lock(mutex_);
     if (!completed_.wait_until(lock, deadline_, [this] { return result_.has_value(); }))
       fail("the plugin never completed the request: no answer within 5 s");
@@ -48,7 +48,7 @@ class Outcome {
   const Clock::time_point deadline_ = Clock::now() + kCompletionTimeout;
   std::mutex mutex_;
   std::condition_variable completed_;
-  std::optional<AuthAnswer> result_;
+  std::optional<AuthResult> result_;
   std::string fault_;
 };
 
@@ -86,12 +86,12 @@ class Recorder : public plugin::Counted<Interface>,
 
   void reject(const Status& why) noexcept final {
     has_result_ = true;
-    outcome_->complete(AuthAnswer::of(screened(why)), why.ok() ? "rejected with the status ok" : "");
+    outcome_->complete(AuthResult::of(screened(why)), why.ok() ? "rejected with the status ok" : "");
   }
 
  protected:
   // `result` has an error if the host would refuse it.
-  void record(AuthAnswer result) {
+  void record(AuthResult result) {
     has_result_ = true;
     result.principal.needs_recheck = needs_recheck_;
     result.principal.password_id = password_id_;
@@ -108,7 +108,7 @@ struct PrincipalRecorder final : Recorder<plugin::Completion> {
   using Recorder::Recorder;
   void accept(const plugin::PrincipalInfo& info) noexcept override {
     hesitate();
-    record(AuthAnswer::of_principal(info));
+    record(AuthResult::of_principal(info));
   }
 };
 
@@ -118,31 +118,31 @@ struct TokenRecorder final : Recorder<plugin::TokenCompletion> {
     hesitate();
     add_secret({token.chars(), token.size}, kCredential);
     rescreen_log();
-    record(AuthAnswer::of_token(token));
+    record(AuthResult::of_token(token));
   }
 };
 
 }  // namespace
 
-AuthAnswer log_in(PasswordVerifier* verifier, const std::string& name, const std::string& password) {
+AuthResult log_in(PasswordVerifier* verifier, const std::string& name, const std::string& password) {
   const auto outcome = std::make_shared<Outcome>();
   if (name.find(password) == std::string::npos) add_secret(password, kCredential);
   verifier->verify_password(Lender()(name), Lender()(password),
                             plugin::make<PrincipalRecorder>(outcome, 0).get());
-  AuthAnswer result = outcome->wait();
+  AuthResult result = outcome->wait();
   require(!result.status.ok() || result.principal.external,
           "the plugin answered a login with a user of the cluster; the principal must be external");
   return result;
 }
 
-AuthAnswer verify(TokenVerifier* verifier, const std::string& token) {
+AuthResult verify(TokenVerifier* verifier, const std::string& token) {
   const auto outcome = std::make_shared<Outcome>();
   add_secret(token, kCredential);
   verifier->verify_token(Lender()(token), plugin::make<PrincipalRecorder>(outcome, 0).get());
   return outcome->wait();
 }
 
-AuthAnswer issue(TokenIssuer* issuer, const Principal& principal) {
+AuthResult issue(TokenIssuer* issuer, const Principal& principal) {
   const auto outcome = std::make_shared<Outcome>();
   {
     Lender lend;
@@ -174,11 +174,11 @@ bool is_same(const Principal& a, const Principal& b) {
   return a.name == b.name && a.external == b.external && std::ranges::is_permutation(a.groups, b.groups);
 }
 
-void require_refused(const AuthAnswer& result) {
+void require_refused(const AuthResult& result) {
   if (result.status.ok()) fail("the plugin accepted it as " + show(result.principal) + "; it must refuse it");
 }
 
-void require_accepted(const AuthAnswer& result) {
+void require_accepted(const AuthResult& result) {
   if (!result.status.ok()) fail("the plugin refused it with " + describe(result.status));
   const auto now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
   require(result.expires_unix_s == 0 || result.expires_unix_s >= static_cast<uint64_t>(now),

@@ -2,28 +2,28 @@
 // a rule of Completion, or gives a secret away. All are [thread-safe].
 #pragma once
 
-#include "host/auth/answer.h"
+#include "host/auth/result.h"
 #include "tools/check/auth/instance.h"
 
 namespace quorate::check::auth {
 
-using host::AuthAnswer;
+using host::AuthResult;
 
 inline constexpr char kUnknownUser[] = "quorate-check-nobody";
 inline constexpr char kWrongPassword[] = "Wrong-7f3a91c4e2";
 inline constexpr char kUnknownToken[] = "Zq4m8Xc1Vb7Nf0Lk2Jh5Gd9Sa3Pw6Ty8";
 
 // The result has the number of PasswordBinding in principal.password_id.
-AuthAnswer log_in(plugin::PasswordVerifier* verifier, const std::string& name, const std::string& password);
-AuthAnswer verify(plugin::TokenVerifier* verifier, const std::string& token);
-AuthAnswer issue(plugin::TokenIssuer* issuer, const Principal& principal);
+AuthResult log_in(plugin::PasswordVerifier* verifier, const std::string& name, const std::string& password);
+AuthResult verify(plugin::TokenVerifier* verifier, const std::string& token);
+AuthResult issue(plugin::TokenIssuer* issuer, const Principal& principal);
 // Those that were given to the plugin, and still exist.
 int count_held_completions();
 
 std::string show(Principal principal);
 bool is_same(const Principal& a, const Principal& b);
-void require_refused(const AuthAnswer& result);
-void require_accepted(const AuthAnswer& result);
+void require_refused(const AuthResult& result);
+void require_accepted(const AuthResult& result);
 
 // --NAME, or the first line of --NAME-file, which keeps a secret out of the process list.
 std::string secret(const Target& target, const std::string& name);
