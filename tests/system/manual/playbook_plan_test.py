@@ -194,6 +194,30 @@ class Plans(unittest.TestCase):
         self.machines["n1"].has_data = False
         self.assertEqual(self.plan(create="main").actions, [""] * 3)
 
+    def test_no_cluster_is_created_while_a_later_member_is_unreachable(self):
+        self.statuses = {}
+        self.setup("n4=h4")
+        for machine in self.machines.values():
+            machine.has_data = False
+        self.refuses("needs all of its machines.*n4", create="main")
+
+    def test_a_new_cluster_does_not_get_the_root_password_of_an_old_one(self):
+        self.assertEqual(self.plan().steps["n1"].files, [])
+        self.statuses = {}
+        for machine in self.machines.values():
+            machine.has_data, machine.public_texts = False, {}
+            machine.effective["ETCD_INITIAL_CLUSTER_TOKEN"] = "old"
+        self.assertIn("root-password", [file["name"] for file in self.plan(create="main").steps["n1"].first_files])
+
+    def test_another_backup_key_is_kept_and_reported(self):
+        self.setup("--backup=h1")
+        self.machines["quorate-backup"] = Machine(version="0.8.0", package_kind="deb")
+        self.assertEqual(self.plan().notes, [])
+        self.machines["quorate-backup"].digests["backup.key"] = "another"
+        plan = self.plan()
+        self.assertRegex(plan.notes[0], "keeps the backup.key")
+        self.assertNotIn("backup.key", [file["name"] for file in plan.steps["quorate-backup"].first_files])
+
     def test_skipped_stages_keep_the_old_ca_until_consent(self):
         for stage in ("trust", "issue", "retire"):
             self.setup(f"--change-ca={stage}")

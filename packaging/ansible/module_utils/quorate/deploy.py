@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 from .cluster import Status
-from .host import Host
+from .host import BACKUP_KEY, Host
 from .layout import Service
 from .machine import SNAPSHOT_FILE
 from .plan import MEMBER_LIST, STATE, Plan, names_of
@@ -68,6 +68,9 @@ def _keep_running(host: Host) -> None:
 def _plan_backup(plan: Plan, host: Host) -> None:
     with plan.about(host.service):
         host.plan_installation({})
+    if host.has_other_backup_key:
+        plan.notes.append(f"The backup service keeps the {BACKUP_KEY} of its machine, which differs from the one in "
+                          "its folder here. Save a copy of it, because only that key opens the backups.")
     # The package of a member's machine is installed in that member's turn.
     for neighbour in plan.hosts.values():
         if neighbour.service.cluster and neighbour.service.address == host.service.address:
@@ -149,7 +152,8 @@ class ClusterPlanner:
 
     def _create(self) -> None:
         plan = self._plan
-        if absent := [member for member in self._absent if member.is_founder]:
+        # A member that was added later may have data too, which would show that the cluster exists.
+        if absent := self._absent:
             plan.refusals.append(f"Creating {self._name} needs all of its machines. {plan.why_unreachable(absent)}")
         founders = [host for host in self._hosts if host.service.is_founder]
         if occupied := [host.service for host in founders if host.has_other_data]:

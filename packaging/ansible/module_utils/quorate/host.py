@@ -17,7 +17,8 @@ _PACKAGE_NAMES = {"deb": r"quorate_([^_]+)_\w+\.deb", "tarball": r"quorate-(.+)-
 _PACKAGED_PLUGINS = {"deb": "/etc/quorate/plugins.toml", "tarball": "/usr/local/etc/quorate/plugins.toml"}
 _LIMITS = "limits.toml"
 # A machine's own copy wins: a backup is lost with its key.
-_DELIVERED_ONCE = ("root-password", "backup.key")
+_ROOT_PASSWORD = "root-password"
+BACKUP_KEY = "backup.key"
 
 
 def _numbers_of(version: str) -> list[int]:
@@ -85,6 +86,11 @@ class Host:
         self.has_own_data = self.machine.has_data and self.is_installed
         self.has_other_data = self.machine.has_data and not self.is_installed
 
+    @property
+    def has_other_backup_key(self) -> bool:
+        present = self.machine.digests.get(BACKUP_KEY)
+        return BACKUP_KEY in self._folder and present not in (None, digest(self._folder[BACKUP_KEY]))
+
     def compare_certificates(self, authorities: set[Any]) -> Delivery:
         return Comparison(self._folder, self.machine, self.is_installed, authorities).plan()
 
@@ -93,7 +99,9 @@ class Host:
             return [{"name": name, "content": text} for name, text in texts.items()]
         steps = self.steps
         names = delivery.renewals + (delivery.reissues if may_reissue else [])
-        names += [name for name in _DELIVERED_ONCE if name in self._folder and name not in self.machine.digests]
+        # Secrets are delivered once. But a password that another cluster has left must not found this one.
+        kept = set(self.machine.digests) - (set() if self.is_installed else {_ROOT_PASSWORD})
+        names += [name for name in (_ROOT_PASSWORD, BACKUP_KEY) if name in self._folder and name not in kept]
         files = [{"name": name, "src": str(self._layout.folder / self.service.folder / name)} for name in names]
         if _LIMITS in self._folder:
             self._plan_limits()
