@@ -138,7 +138,8 @@ class Files(ShellTest):
         self.assertNotIn("/usr/share", (self.folder / "etc/prometheus/prometheus.yml").read_text())
         for words in ("--renew-all", "--change-ca=trust", "--primary=main"):
             self.sh("echo outdated >quorate-cluster/prometheus/prometheus-alerts.yml")
-            self.assertIn("alert rules", self.sh("quoratectl setup " + words))
+            self.assertRegex(self.sh("quoratectl setup " + words), r"(?s)alerts\.yml\.old.*load the alert rules")
+            self.assertEqual(self.text("prometheus/prometheus-alerts.yml.old"), "outdated\n")
             self.assertEqual(self.text("prometheus/prometheus-alerts.yml"), rules)
 
     def test_a_repeated_founding_advises_no_change_of_members(self):

@@ -206,6 +206,8 @@ bool Directory::update_rules() {
   const std::string packaged = kPackagedRulesFolder;
   if (const size_t at = config.find(packaged + "/" + kRulesFile); at != config.npos)
     write_files(folder, {{"prometheus.yml", config.replace(at, packaged.size(), kPrometheusFolder)}});
+  // They may be the operator's own.
+  if (fs::exists(folder / kRulesFile)) fs::rename(folder / kRulesFile, folder / kOldRulesFile);
   write_files(folder, {{kRulesFile, alert_rules()}});
   return true;
 }

@@ -33,7 +33,8 @@ class Directory {
   // Carries the changes of record() into the existing folders. Call it once, before anything saves the
   // record.
   Changes update_settings();
-  // Gives the folder for Prometheus, if there is one, this release's alert rules. False: nothing has changed.
+  // Gives the folder for Prometheus, if there is one, this release's alert rules, and keeps a copy of those
+  // that they replace. False: nothing has changed.
   bool update_rules();
   // Rewrites the hosts for Ansible. The operator's variables are written only if they are missing.
   // False: the operator has something else of that name, which is left alone.

@@ -1,6 +1,7 @@
 #include "tools/ctl/setup/instructions.h"
 
 #include <algorithm>
+#include <filesystem>
 
 #include "tools/ctl/setup/inventory.h"
 #include "tools/ctl/terminal.h"
@@ -145,6 +146,9 @@ void explain_changes(const Directory& directory, const Changes& changes) {
 }
 
 void explain_rules(const Directory& directory, bool is_first_call) {
+  const std::string old_rules = directory.path() + "/prometheus/" + kOldRulesFile;
+  if (std::filesystem::exists(old_rules))
+    print_line({"The earlier alert rules, with any edits of yours, are in ", old_rules});
   print_line({"To load the alert rules, copy ", directory.path(),
               "/prometheus to Prometheus, and run there:\n", "  install -D -m 644 -t ", kPrometheusFolder,
               " ", kRulesFile});

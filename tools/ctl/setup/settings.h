@@ -11,6 +11,7 @@ using Files = std::map<std::string, std::string>;  // contents by name
 inline constexpr char kMemberFolder[] = "/etc/quorate/member", kBackupFolder[] = "/etc/quorate/backup";
 inline constexpr char kPrometheusFolder[] = "/etc/prometheus/quorate";
 inline constexpr char kRulesFile[] = "prometheus-alerts.yml";
+inline constexpr char kOldRulesFile[] = "prometheus-alerts.yml.old";
 // Where our package has that file. The prometheus.yml of 0.8.0 names it there.
 inline constexpr char kPackagedRulesFolder[] = "/usr/share/quorate/monitoring";
 inline constexpr char kMemberList[] = "ETCD_INITIAL_CLUSTER=";
