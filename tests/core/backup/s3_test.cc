@@ -88,7 +88,7 @@ TEST_F(S3, ObjectsSurviveEveryQuirkAndAreNeverReplaced) {
 }
 
 TEST_F(S3, ACompletionMayBeSlowOrLoseItsResponse) {
-  options_.patience = std::chrono::seconds(3);
+  options_.timeout = std::chrono::seconds(3);
   start("blanks");
   EXPECT_TRUE(put("large", large()));
   start("loses-completion");

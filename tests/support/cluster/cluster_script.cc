@@ -21,7 +21,7 @@ class Runner {
       const std::string n = std::to_string(i + 1);
       const auto status = cluster.status(i, Millis(10000));
       if (!status) throw std::runtime_error("member " + n + " does not respond");
-      variables_.emplace_back("$ID" + n, api::to_hex(status->header().member_id()));
+      variables_.emplace_back("$ID" + n, quorate::api::to_hex(status->header().member_id()));
       variables_.emplace_back("$PEER" + n, cluster[i].peer_url());
       name(status->header().member_id(), "ID" + n);
       name(status->header().cluster_id(), "CLUSTER");
@@ -53,7 +53,7 @@ class Runner {
  private:
   void name(uint64_t id, const std::string& as) {
     names_.emplace_back(std::to_string(id), as);
-    names_.emplace_back(api::to_hex(id), as);
+    names_.emplace_back(quorate::api::to_hex(id), as);
   }
 
   // "Member 8e9e05c52164694d added to cluster …", the id padded to 16 places
