@@ -129,21 +129,27 @@ void SessionCore::settle() {
   ledger_.set_raw(open_ ? reader_.memory() : 0);
   const int64_t delta = ledger_.uncharged();
   if (delta == 0 || ledger_.charge(*connection_) || delta < 0 || closing_) return;
+  const uint64_t before = ledger_.total() - static_cast<uint64_t>(delta);
   if (ledger_.last_grown() != nullptr) shed(ledger_.last_grown());
-  if (!connection_->charge(0)) shed_largest();
+  if (must_shed(before)) shed_largest(before);
+}
+
+// Only the growth since `before` is undone, because other connections may have used up the shared budget.
+bool SessionCore::must_shed(uint64_t before) {
+  return !closing_ && ledger_.total() > before && !connection_->charge(0);
 }
 
 // One read may open many calls, and one flush may find many responses. A heap, because a connection may have
 // tens of thousands of calls. Of calls of about the same size, the newest goes first, so that a burst of
 // small ones does not end the connection's watches.
-void SessionCore::shed_largest() {
+void SessionCore::shed_largest(uint64_t before) {
   std::vector<Call*> calls;
   calls.reserve(call_count_);
   for (Call* call = calls_.front(); call != nullptr; call = call->all.next) calls.push_back(call);
   constexpr uint64_t kSizeStep = 4096;
   const auto rank = [](const Call* call) { return std::pair(call->accounted / kSizeStep, call->id); };
   std::ranges::make_heap(calls, {}, rank);
-  for (; !calls.empty() && !closing_ && !connection_->charge(0); calls.pop_back()) {
+  for (; !calls.empty() && must_shed(before); calls.pop_back()) {
     std::ranges::pop_heap(calls, {}, rank);
     shed(calls.back());
   }

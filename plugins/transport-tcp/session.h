@@ -131,7 +131,8 @@ class SessionCore {
   void tell_finished();
   void charge_output();
   void shed(Call* call);
-  void shed_largest();
+  bool must_shed(uint64_t before);
+  void shed_largest(uint64_t before);
 
   void pull();
   void put_hello();

@@ -685,6 +685,18 @@ TEST(Tcp, CallsThatArriveTogetherStayWithinTheBudget) {
   EXPECT_EQ(raw.find(kGoaway), nullptr);
 }
 
+// A budget that has fallen stands for a shared one that other connections have used up.
+TEST(Tcp, ARefusedCallDoesNotEndTheOthers) {
+  Raw raw(true);
+  std::string frames;
+  for (uint32_t id = 1; id <= 3000; ++id) frames += raw.next(kOpen, 0, id, open_payload());
+  ASSERT_TRUE(raw.send(frames));
+  raw.connection->set_budget(1 << 20);
+  raw.put(kOpen, 0, 3001, open_payload());
+  EXPECT_NE(raw.find(kReset, 3001), nullptr);
+  EXPECT_EQ(raw.connection->session()->open_calls(), 3000U);
+}
+
 TEST(Tcp, ResponsesOfOneIterationStayWithinTheBudget) {
   constexpr int64_t kBudget = 4 << 20;
   Raw raw(true, {}, {}, false);
