@@ -126,17 +126,18 @@ void SessionCore::account(Call* call) {
 
 // Tells the host what the peer makes us hold; over the budget the call that grew last has to go.
 void SessionCore::settle() {
+  const uint64_t before = ledger_.total() - ledger_.raw() - static_cast<uint64_t>(ledger_.uncharged());
   ledger_.set_raw(open_ ? reader_.memory() : 0);
   const int64_t delta = ledger_.uncharged();
   if (delta == 0 || ledger_.charge(*connection_) || delta < 0 || closing_) return;
-  const uint64_t before = ledger_.total() - static_cast<uint64_t>(delta);
   if (ledger_.last_grown() != nullptr) shed(ledger_.last_grown());
   if (must_shed(before)) shed_largest(before);
 }
 
-// Only the growth since `before` is undone, because other connections may have used up the shared budget.
+// The calls were charged `before`. Only their growth is undone, because other connections may have used up
+// the shared budget. The one frame that is arriving does not count.
 bool SessionCore::must_shed(uint64_t before) {
-  return !closing_ && ledger_.total() > before && !connection_->charge(0);
+  return !closing_ && ledger_.total() - ledger_.raw() > before && !connection_->charge(0);
 }
 
 // One read may open many calls, and one flush may find many responses. A heap, because a connection may have

@@ -695,6 +695,10 @@ TEST(Tcp, ARefusedCallDoesNotEndTheOthers) {
   raw.put(kOpen, 0, 3001, open_payload());
   EXPECT_NE(raw.find(kReset, 3001), nullptr);
   EXPECT_EQ(raw.connection->session()->open_calls(), 3000U);
+
+  const std::string frame = raw.next(kOpen, 0, 3002, open_payload());
+  ASSERT_TRUE(raw.send(frame.substr(0, frame.size() - 1)));
+  EXPECT_EQ(raw.connection->session()->open_calls(), 3000U) << "nor does a part of a frame";
 }
 
 TEST(Tcp, ResponsesOfOneIterationStayWithinTheBudget) {
