@@ -80,6 +80,9 @@ class Site(unittest.TestCase):
         browser.open(self.url + "docs/operate/backends.html", width=390)
         self.assertLessEqual(browser.evaluate("document.documentElement.scrollWidth"), 390)
         browser.evaluate("document.querySelector('.md-header label[for=__search]').click()")
+        # In Material 8.2, the search never starts if a query is typed before its worker has loaded.
+        wait_until(lambda: "Type to start" in browser.evaluate(
+            "document.querySelector('.md-search-result__meta').textContent"), "the search to be ready", 90, pause=0.2)
 
         def first_results():
             links = browser.evaluate("[...document.querySelectorAll('.md-search-result__item')].slice(0, 4)"
