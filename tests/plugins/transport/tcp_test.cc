@@ -685,13 +685,14 @@ TEST(Tcp, CallsThatArriveTogetherStayWithinTheBudget) {
   EXPECT_EQ(raw.find(kGoaway), nullptr);
 }
 
-// A budget that has fallen stands for a shared one that other connections have used up.
 TEST(Tcp, ARefusedCallDoesNotEndTheOthers) {
+  constexpr int64_t kTotalBudget = 8 << 20;
   Raw raw(true);
+  raw.connection->set_total_budget(kTotalBudget);
   std::string frames;
   for (uint32_t id = 1; id <= 3000; ++id) frames += raw.next(kOpen, 0, id, open_payload());
   ASSERT_TRUE(raw.send(frames));
-  raw.connection->set_budget(1 << 20);
+  raw.connection->account().charge(kTotalBudget);  // in place of other connections
   raw.put(kOpen, 0, 3001, open_payload());
   EXPECT_NE(raw.find(kReset, 3001), nullptr);
   EXPECT_EQ(raw.connection->session()->open_calls(), 3000U);
@@ -699,6 +700,7 @@ TEST(Tcp, ARefusedCallDoesNotEndTheOthers) {
   const std::string frame = raw.next(kOpen, 0, 3002, open_payload());
   ASSERT_TRUE(raw.send(frame.substr(0, frame.size() - 1)));
   EXPECT_EQ(raw.connection->session()->open_calls(), 3000U) << "nor does a part of a frame";
+  raw.connection->account().charge(-kTotalBudget);
 }
 
 TEST(Tcp, ResponsesOfOneIterationStayWithinTheBudget) {
