@@ -128,8 +128,8 @@ void SessionCore::account(Call* call) {
 void SessionCore::settle() {
   const uint64_t before = ledger_.total() - ledger_.raw() - static_cast<uint64_t>(ledger_.uncharged());
   ledger_.set_raw(open_ ? reader_.memory() : 0);
-  const int64_t delta = ledger_.uncharged();
-  if (delta == 0 || ledger_.charge(*connection_) || delta < 0 || closing_) return;
+  if (ledger_.uncharged() != 0) ledger_.charge(*connection_);
+  if (!must_shed(before)) return;
   if (ledger_.last_grown() != nullptr) shed(ledger_.last_grown());
   if (must_shed(before)) shed_largest(before);
 }

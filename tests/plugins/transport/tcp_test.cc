@@ -696,11 +696,31 @@ TEST(Tcp, ARefusedCallDoesNotEndTheOthers) {
   raw.put(kOpen, 0, 3001, open_payload());
   EXPECT_NE(raw.find(kReset, 3001), nullptr);
   EXPECT_EQ(raw.connection->session()->open_calls(), 3000U);
-
-  const std::string frame = raw.next(kOpen, 0, 3002, open_payload());
-  ASSERT_TRUE(raw.send(frame.substr(0, frame.size() - 1)));
-  EXPECT_EQ(raw.connection->session()->open_calls(), 3000U) << "nor does a part of a frame";
   raw.connection->account().charge(-kTotalBudget);
+
+  raw.put(kOpen, 0, 3002, open_payload());
+  raw.connection->account().charge(kTotalBudget);
+  const std::string frame = raw.next(kOpen, 0, 3003, open_payload());
+  ASSERT_TRUE(raw.send(frame, frame.size() - 1));
+  EXPECT_EQ(raw.find(kReset, 3002), nullptr) << "nor does a part of a frame";
+  EXPECT_NE(raw.find(kReset, 3003), nullptr);
+  EXPECT_EQ(raw.connection->session()->open_calls(), 3001U);
+  raw.connection->account().charge(-kTotalBudget);
+}
+
+// The last byte of such a frame only moves memory from the reader to the call, so the total does not grow.
+TEST(Tcp, FramesThatArriveInPartsStayWithinTheBudget) {
+  constexpr int64_t kBudget = 1 << 20;
+  Raw raw(true);
+  raw.connection->set_budget(kBudget);
+  for (uint32_t id = 1; id <= 100; ++id) raw.put(kOpen, 0, id, open_payload());
+  for (uint32_t id = 1; id <= 100; ++id) {
+    const std::string frame = raw.next(kData, kMore, id, u32(1 << 20) + std::string(16 << 10, 'x'));
+    ASSERT_TRUE(raw.send(frame, frame.size() - 1));
+    ASSERT_LE(raw.connection->charged(), kBudget);
+  }
+  EXPECT_EQ(raw.find(kReset, 1), nullptr);
+  EXPECT_NE(raw.find(kReset, 100), nullptr);
 }
 
 TEST(Tcp, ResponsesOfOneIterationStayWithinTheBudget) {
