@@ -29,6 +29,7 @@ class CallList;
 struct Call {
   SessionCore* session = nullptr;  // null once the call has left: the Writer's methods do nothing then
   uint32_t id = 0;                 // 0: no OPEN has been sent yet
+  uint32_t grown_at = 0;           // the session's count of settlements when `accounted` last grew
   plugin::StreamReader* reader = nullptr;  // one reference; null after on_end
   Links all;
   Links turn;  // of those with something to send, or (client) those that wait for a slot

@@ -121,36 +121,43 @@ void SessionCore::account(Call* call) {
   const uint64_t unasked = call->in.memory();
   const uint64_t now = kCallCost + call->block.size() + call->metadata.capacity() * sizeof(plugin::Header) +
                        call->first_block.size() + unasked + call->out.memory();
+  if (now > call->accounted) call->grown_at = settlements_;
   ledger_.set(*call, now, unasked);
 }
 
-// Tells the host what the peer makes us hold; over the budget the call that grew last has to go.
+// Charges the connection for what the peer makes us hold. Over the budget, only the calls' growth since the
+// last settlement is undone, because other connections may have used up the shared budget.
 void SessionCore::settle() {
   const uint64_t before = ledger_.total() - ledger_.raw() - static_cast<uint64_t>(ledger_.uncharged());
   ledger_.set_raw(open_ ? reader_.memory() : 0);
-  if (ledger_.uncharged() != 0) ledger_.charge(*connection_);
-  if (!must_shed(before)) return;
+  // Give back first, which is never refused: the last byte of a frame may grow a call and shrink the total.
+  if (ledger_.uncharged() < 0) ledger_.charge(*connection_);
+  const bool has_grown = calls_have_grown(before);
+  const bool is_refused = (has_grown || ledger_.uncharged() > 0) && !ledger_.charge(*connection_);
+  if (has_grown && is_refused) shed_grown_calls(before);
+  ++settlements_;
+}
+
+// The one frame that is arriving does not count.
+bool SessionCore::calls_have_grown(uint64_t before) const {
+  return !closing_ && ledger_.total() - ledger_.raw() > before;
+}
+
+// The call that grew last goes first. That may not suffice, since one read may open many calls, and one flush
+// may find many responses. The largest follow, and of those of about the same size the newest, so that a
+// burst of small calls does not end the connection's watches.
+void SessionCore::shed_grown_calls(uint64_t before) {
+  const auto must_shed = [&] { return calls_have_grown(before) && !connection_->charge(0); };
   if (ledger_.last_grown() != nullptr) shed(ledger_.last_grown());
-  if (must_shed(before)) shed_largest(before);
-}
-
-// The calls were charged `before`. Only their growth is undone, because other connections may have used up
-// the shared budget. The one frame that is arriving does not count.
-bool SessionCore::must_shed(uint64_t before) {
-  return !closing_ && ledger_.total() - ledger_.raw() > before && !connection_->charge(0);
-}
-
-// One read may open many calls, and one flush may find many responses. A heap, because a connection may have
-// tens of thousands of calls. Of calls of about the same size, the newest goes first, so that a burst of
-// small ones does not end the connection's watches.
-void SessionCore::shed_largest(uint64_t before) {
+  if (!must_shed()) return;
   std::vector<Call*> calls;
-  calls.reserve(call_count_);
-  for (Call* call = calls_.front(); call != nullptr; call = call->all.next) calls.push_back(call);
+  for (Call* call = calls_.front(); call != nullptr; call = call->all.next) {
+    if (call->grown_at == settlements_) calls.push_back(call);
+  }
   constexpr uint64_t kSizeStep = 4096;
   const auto rank = [](const Call* call) { return std::pair(call->accounted / kSizeStep, call->id); };
   std::ranges::make_heap(calls, {}, rank);
-  for (; !calls.empty() && must_shed(before); calls.pop_back()) {
+  for (; !calls.empty() && must_shed(); calls.pop_back()) {
     std::ranges::pop_heap(calls, {}, rank);
     shed(calls.back());
   }

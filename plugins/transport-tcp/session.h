@@ -131,8 +131,8 @@ class SessionCore {
   void tell_finished();
   void charge_output();
   void shed(Call* call);
-  bool must_shed(uint64_t before);
-  void shed_largest(uint64_t before);
+  bool calls_have_grown(uint64_t before) const;
+  void shed_grown_calls(uint64_t before);
 
   void pull();
   void put_hello();
@@ -159,6 +159,7 @@ class SessionCore {
   bool flush_wanted_ = false;
   bool closing_ = false;  // our GOAWAY is the last thing we say
   bool close_called_ = false;
+  uint32_t settlements_ = 0;  // calls of settle(); may wrap
 
   transport::KeepAlive keep_alive_;
 };

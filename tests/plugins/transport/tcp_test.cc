@@ -723,6 +723,21 @@ TEST(Tcp, FramesThatArriveInPartsStayWithinTheBudget) {
   EXPECT_NE(raw.find(kReset, 100), nullptr);
 }
 
+TEST(Tcp, ACallThatHasNotGrownSurvivesABurst) {
+  constexpr int64_t kBudget = 1 << 20;
+  Raw raw(true, {}, {}, false);
+  raw.connection->set_budget(kBudget);
+  raw.send(hello({.window_bytes = 1}));
+  raw.put(kOpen, 0, 1, open_payload());
+  write(raw.handler.calls.at(0)->writer.get(), std::string(200'000, 'r'));
+  raw.collect();
+  std::string frames;
+  for (uint32_t id = 2; id <= 1500; ++id) frames += raw.next(kOpen, 0, id, open_payload());
+  ASSERT_TRUE(raw.send(frames));
+  EXPECT_LE(raw.connection->charged(), kBudget);
+  EXPECT_EQ(raw.find(kReset, 1), nullptr);
+}
+
 TEST(Tcp, ResponsesOfOneIterationStayWithinTheBudget) {
   constexpr int64_t kBudget = 4 << 20;
   Raw raw(true, {}, {}, false);
