@@ -14,7 +14,6 @@ using plugin::EndCause;
 using plugin::Status;
 
 constexpr uint64_t kLinger = 1'000'000'000;  // ns, for our GOAWAY to leave before the connection is cut
-constexpr size_t kMaxControl = 1000;         // frames that wait because the peer does not read
 
 // Members send each other much, over long ways, too: a window is what may be under way at a time.
 Options for_role(Options options, plugin::ListenerRole role) {
@@ -225,8 +224,6 @@ void SessionCore::control(Type type, uint32_t call, std::string_view payload) {
   control_calls_ = std::max(control_.empty() ? 0 : control_calls_, call_count_);
   control_.push_back({type, call, std::string(payload)});
   want_flush();
-  if (control_.size() > kMaxControl + 2 * control_calls_)
-    goaway("too many frames that the peer does not read");
 }
 
 void SessionCore::want_flush() {

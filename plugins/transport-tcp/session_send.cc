@@ -9,6 +9,8 @@ namespace {
 using plugin::EndCause;
 using plugin::Status;
 
+constexpr size_t kMaxControl = 1000;  // frames that wait because the peer does not read
+
 // One per loop: empty between flushes, so that idle connections keep no buffers.
 plugin::Output& thread_output() {
   static thread_local plugin::Output output;
@@ -23,6 +25,8 @@ Status SessionCore::flush() {
   flush_wanted_ = false;
   if (!closing_) run_deferred();
   pull();
+  if (control_.size() > kMaxControl + 2 * control_calls_)
+    goaway("too many frames that the peer does not read");
   tell_finished();
   if (!closing_) run_deferred();
   settle();

@@ -738,6 +738,16 @@ TEST(Tcp, ACallThatHasNotGrownSurvivesABurst) {
   EXPECT_EQ(raw.find(kReset, 1), nullptr);
 }
 
+TEST(Tcp, RefusingABurstDoesNotCloseTheConnection) {
+  Raw raw(true);
+  raw.connection->set_budget(256 << 10);
+  std::string frames;
+  for (uint32_t id = 1; id <= 5000; ++id) frames += raw.next(kOpen, 0, id, open_payload());
+  ASSERT_TRUE(raw.send(frames));
+  EXPECT_EQ(raw.find(kReset, 1), nullptr);
+  EXPECT_NE(raw.find(kReset, 5000), nullptr);
+}
+
 TEST(Tcp, ResponsesOfOneIterationStayWithinTheBudget) {
   constexpr int64_t kBudget = 4 << 20;
   Raw raw(true, {}, {}, false);
