@@ -214,6 +214,10 @@ INSTANTIATE_TEST_SUITE_P(Release_0_8_0, ReleasedStandby, testing::ValuesIn(stand
                          testing::PrintToStringParamName());
 INSTANTIATE_TEST_SUITE_P(Release_0_8_0, ReleasedBackup, testing::ValuesIn(backups("0.8.0")),
                          testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedStandby, testing::ValuesIn(standbys("0.9.0")),
+                         testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedBackup, testing::ValuesIn(backups("0.9.0")),
+                         testing::PrintToStringParamName());
 
 }  // namespace
 }  // namespace quorate::test

@@ -590,6 +590,24 @@ INSTANTIATE_TEST_SUITE_P(Release_0_8_0, ReleasedRootSetup,
 INSTANTIATE_TEST_SUITE_P(Release_0_8_0, ReleasedCopyMarker,
                          testing::Values(Variant{"0.8.0", "mixed", false, 3}),
                          [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedData,
+                         testing::ValuesIn(variants("0.9.0", {"rocksdb"}, {"mixed"})),
+                         [](const auto& test) { return test.param.name(); });
+INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedSnapshot, testing::Values(Variant{"0.9.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedCompactionSamples,
+                         testing::Values(Variant{"0.9.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedPartialEntry, testing::Values(Variant{"0.9.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedForceMarker, testing::Values(Variant{"0.9.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedRootSetup,
+                         testing::Values(Variant{"0.9.0", "mixed", true, 3}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedCopyMarker,
+                         testing::Values(Variant{"0.9.0", "mixed", false, 3}),
+                         [](const auto& test) { return test.param.engine; });
 INSTANTIATE_TEST_SUITE_P(Releases, ConvertedData,
                          testing::Values(Variant{"0.1.0", "rocksdb", true}, Variant{"0.1.0", "leveldb"},
                                          Variant{"0.2.0", "lmdb", true}),
