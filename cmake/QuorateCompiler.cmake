@@ -36,11 +36,25 @@ if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
   endif()
 endif()
 
-# What ships is hardened: position-independent, with a stack protector and read-only relocations.
+# What ships has the hardening of Debian 13's packages.
 if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
   include(CheckPIESupported)
   check_pie_supported()
-  add_compile_options(-fstack-protector-strong)
+  add_compile_options(-fstack-protector-strong -fstack-clash-protection -Werror=format-security)
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+    add_compile_options(-fcf-protection)
+  elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
+    add_compile_options(-mbranch-protection=standard)
+  endif()
+  # Some compilers choose a level of _FORTIFY_SOURCE themselves, which may be higher. It needs the optimiser.
+  include(CheckCXXSymbolExists)
+  block()
+    set(CMAKE_REQUIRED_FLAGS -O2)
+    check_cxx_symbol_exists(_FORTIFY_SOURCE cstddef QUORATE_COMPILER_FORTIFIES)
+  endblock()
+  if(NOT QUORATE_COMPILER_FORTIFIES AND NOT QUORATE_SANITIZE)
+    add_compile_definitions($<$<CONFIG:Release,RelWithDebInfo,MinSizeRel>:_FORTIFY_SOURCE=2>)
+  endif()
   add_link_options(-Wl,-z,relro,-z,now)
 endif()
 

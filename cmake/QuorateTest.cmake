@@ -26,7 +26,7 @@ endfunction()
 # run time. GRPC_PCH: most of the files include grpc++. Such tests only drive other processes, and get -O0.
 function(quorate_compile_as_test target)
   if(GRPC_PCH IN_LIST ARGN)
-    target_compile_options(${target} PRIVATE -O0)
+    target_compile_options(${target} PRIVATE -O0 -U_FORTIFY_SOURCE)
   elseif(NOT OPTIMISED IN_LIST ARGN)
     target_compile_options(${target} PRIVATE -Og)
   endif()

@@ -40,7 +40,7 @@ add_library(quorate_test_grpc STATIC EXCLUDE_FROM_ALL ${grpc_sources})
 set_target_properties(quorate_test_grpc PROPERTIES UNITY_BUILD ${QUORATE_UNITY} UNITY_BUILD_BATCH_SIZE 0)
 target_include_directories(quorate_test_grpc SYSTEM PUBLIC ${proto_out} ${stubs})
 target_link_libraries(quorate_test_grpc PUBLIC quorate_test_proto gRPC::grpc++)
-target_compile_options(quorate_test_grpc PRIVATE -w -O0)
+target_compile_options(quorate_test_grpc PRIVATE -w -O0 -U_FORTIFY_SOURCE)
 
 # Servers as processes, ours and etcd's, and clients of theirs: support/process_server/
 file(GLOB server_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/process_server/*.cc)
@@ -51,7 +51,7 @@ target_link_libraries(quorate_test_server PUBLIC quorate_test_support quorate_te
 if(QUORATE_PCH)
   add_executable(quorate_test_grpc_pch EXCLUDE_FROM_ALL pch/empty.cc)
   target_link_libraries(quorate_test_grpc_pch PRIVATE quorate_test_support quorate_test_grpc)
-  target_compile_options(quorate_test_grpc_pch PRIVATE -O0)
+  target_compile_options(quorate_test_grpc_pch PRIVATE -O0 -U_FORTIFY_SOURCE)
   target_precompile_headers(quorate_test_grpc_pch PRIVATE
     ${QUORATE_PCH_HEADERS} ${test_headers} <grpcpp/grpcpp.h> <rpc.grpc.pb.h>)
 endif()
