@@ -115,7 +115,6 @@ class Login : public std::enable_shared_from_this<Login> {
     if (user != nullptr && user->no_password) return refuse(api::untranslated(api::kNoPasswordUser));
     // An unknown user's password is checked against no hash, which takes as long as any other check.
     const bool external = user == nullptr && backend->verifies_passwords();
-    if (user != nullptr) password_hash_ = user->password_hash;
     const auto of_address = queue_ = context_.limits().logins.queue_of(attempt_, external);
     if (of_address->waiters() >= auth::LoginLimiter::kMaxWaiters)
       return refuse({api::GrpcCode::kUnavailable,
@@ -175,10 +174,31 @@ class Login : public std::enable_shared_from_this<Login> {
             self->verified(status, std::move(principal));
           }));
     }
-    backend.check_password(password_, password_hash_,
-                           context_.scope().guard([self = shared_from_this()](const Status& status) {
-                             self->verified(status, {.name = std::string(self->name_)});
-                           }));
+    check_password();
+  }
+
+  std::string_view current_hash() const {
+    const auth::User* user = context_.auth().find_user(name_);
+    return user != nullptr ? std::string_view(user->password_hash) : std::string_view();
+  }
+
+  void check_password() {
+    password_hash_ = current_hash();
+    ++checks_;
+    context_.auth_backend()->check_password(
+        password_, password_hash_, context_.scope().guard([self = shared_from_this()](const Status& status) {
+          self->on_password_checked(status);
+        }));
+  }
+
+  // Setting the same password again changes the hash too. The repeated check keeps the permits, and so the
+  // login's place in the queues.
+  void on_password_checked(const Status& status) {
+    constexpr uint32_t kMaxChecks = 5;
+    if (!status.ok() || call_->ended() || current_hash() == password_hash_)
+      return verified(status, {.name = std::string(name_)});
+    if (checks_ < kMaxChecks) return check_password();
+    verified(Status(Code::kRetryable, "it keeps being changed; try again"), {});
   }
 
   void verified(const Status& status, Principal principal) {
@@ -194,8 +214,7 @@ class Login : public std::enable_shared_from_this<Login> {
     if (call_->ended()) return;
     if (!principal.external) {
       const auth::User* user = context_.auth().find_user(name_);
-      if (user == nullptr || user->password_hash != password_hash_)  // changed meanwhile
-        return refuse(api::rpc_error(Error::kAuthFailed));
+      if (user == nullptr) return refuse(api::rpc_error(Error::kAuthFailed));
       principal.password_id = user->password_id;
     }
     principal_ = std::move(principal);
@@ -247,7 +266,8 @@ class Login : public std::enable_shared_from_this<Login> {
   const auth::LoginLimiter::Attempt attempt_;
   const uint64_t began_ns_ = context_.now_ns();
   std::shared_ptr<auth::LoginLimiter::Queue> queue_;
-  std::string password_hash_;  // of a user of the cluster
+  std::string password_hash_;  // of a user of the cluster, as of the latest check
+  uint32_t checks_ = 0;
   Principal principal_;
   Permit address_permit_, permit_;
 };
