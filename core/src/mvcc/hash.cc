@@ -272,6 +272,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     anew->result_ = result_;
     anew->bump_ = bump_;
     anew->pin_ = std::move(pin_);
+    anew->permit_ = std::move(permit_);
     anew->begin();  // with the turn that this one has
   }
 

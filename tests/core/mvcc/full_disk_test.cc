@@ -172,5 +172,46 @@ TEST(StoreSpace, TheSizeIsUpToDateWhenADefragmentationEnds) {
   }
 }
 
+TEST_F(FullDisk, AHashThatStartsOverKeepsTheOthersWaiting) {
+  for (int i = 0; i < 20; ++i) rig_.put("key" + std::to_string(i), std::string(1 << 20, 'v'));  // 3 steps
+  rig_.settle();
+  rig_.disk->write_error = Code::kNoSpace;
+  rig_.disk->write_errors = 1;
+  rig_.put("more", "x");
+  rig_.executor.advance(20'000'000);
+  ASSERT_EQ(rig_.store->engine_state(), EngineState::kNoSpace);
+  rig_.executor.hold(Lane::kEngine);
+  rig_.executor.advance(5'000'000'000);
+  ASSERT_EQ(rig_.executor.offloaded(Lane::kEngine), 1u) << "it is being reopened";
+  std::vector<int> finished;
+  bool has_second_begun = false;
+  rig_.store->hash_kv(0, [&](const mvcc::Store::Hash&) { finished.push_back(1); }, {});
+  const auto second_is_wanted = [&] {
+    if (!std::exchange(has_second_begun, true)) {
+      EXPECT_EQ(finished, std::vector{1});
+    }
+    return true;
+  };
+  rig_.store->hash_kv(
+      0, [&](const mvcc::Store::Hash&) { finished.push_back(2); }, second_is_wanted);
+  // The first hash takes a view of the reopened engine, which only then gets the last write and syncs it.
+  rig_.executor.hold(Lane::kBulk);
+  rig_.executor.run_until_idle();
+  const auto run_one = [&](Lane lane) {
+    rig_.executor.resume(lane);
+    ASSERT_TRUE(rig_.executor.step());
+    rig_.executor.hold(lane);
+    rig_.executor.run_until_idle();
+  };
+  run_one(Lane::kEngine);
+  run_one(Lane::kBulk);
+  rig_.executor.resume(Lane::kEngine);
+  rig_.executor.advance(30'000'000'000);
+  ASSERT_EQ(rig_.synced.value, 21u);
+  rig_.executor.resume(Lane::kBulk);
+  rig_.settle();
+  EXPECT_EQ(finished, (std::vector{1, 2}));
+}
+
 }  // namespace
 }  // namespace quorate::test
