@@ -163,6 +163,7 @@ class Member {
     environment.source = &parts_.source;
     environment.new_sha256 = new_sha256;
     environment.log_write_began = wal_watchdog_->write_began();
+    environment.running_ns = wal_watchdog_->running_ns();
     environment.may_exit_until_ns = &may_exit_until_ns;
     environment.stuck_read_ns = &stuck_read_ns;
     return environment;

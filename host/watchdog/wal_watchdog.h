@@ -19,15 +19,20 @@ class WalWatchdog {
 
   // For NodeEnvironment::log_write_began.
   std::atomic<uint64_t>* write_began() { return &write_began_; }
+  // For NodeEnvironment::running_ns. To the loop, a sync that blocks it looks like a pause of the process.
+  const std::atomic<uint64_t>* running_ns() const { return &running_ns_; }
 
  private:
   static constexpr std::chrono::seconds kTick{1};
+  static constexpr std::chrono::nanoseconds kStep = std::chrono::milliseconds(100);
   void on_tick();
 
   LogSink* const log_;
   const std::string directory_;
   const std::chrono::nanoseconds timeout_;
   std::atomic<uint64_t> write_began_{0};
+  std::atomic<uint64_t> running_ns_{0};
+  Probe running_probe_{kStep, [this] { running_ns_ += kStep.count(); }};
   uint64_t seen_ = 0;
   Hang hang_;
   Probe probe_{kTick, [this] { on_tick(); }};  // last: it uses the rest

@@ -51,6 +51,9 @@ struct NodeEnvironment {
   // From a watchdog thread: for how long some read of the engine has made no progress, also one that no
   // client waits for. May be null. Outlives the node.
   const std::atomic<uint64_t>* stuck_read_ns = nullptr;
+  // From a watchdog thread: for how long the process has run, without its pauses, in steps of at most 100 ms.
+  // May be null. Outlives the node.
+  const std::atomic<uint64_t>* running_ns = nullptr;
 };
 
 // [loop]

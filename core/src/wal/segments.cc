@@ -91,8 +91,26 @@ Status SegmentDirectory::install(uint64_t spare, SegmentHeader* header, bool* re
                       out->out());  // anew, so that its errors name the segment
 }
 
-Status SegmentDirectory::recycle(uint64_t sequence, uint64_t spare) const {
-  return files_->rename(segment_path(sequence).c_str(), spare_path(spare).c_str());
+Status SegmentDirectory::release(uint64_t sequence, uint64_t space_to_retain, std::optional<uint64_t> spare,
+                                 std::optional<Fate>* fate) const {
+  const auto rename_to = [&](const std::string& path) {
+    return files_->rename(segment_path(sequence).c_str(), path.c_str()).ok();
+  };
+  if (!*fate) {
+    if (space_to_retain != 0 && has_free_space(space_to_retain) && rename_to(retained_path(sequence))) {
+      *fate = Fate::kRetained;
+    } else if (spare && rename_to(spare_path(*spare))) {
+      *fate = Fate::kRecycled;
+    } else if (Status s = remove_segment(sequence); s.ok() || s.code() == plugin::Code::kNotFound) {
+      *fate = Fate::kRemoved;
+    } else {
+      return s;
+    }
+  }
+  Status s = sync_directory();
+  // A power cut may give the spare its old name back, so it must never be written.
+  if (!s && s.code() != plugin::Code::kBusy && *fate == Fate::kRecycled) (void)remove_spare(*spare);
+  return s;
 }
 
 Status SegmentDirectory::remove_segment(uint64_t sequence) const {
@@ -101,10 +119,6 @@ Status SegmentDirectory::remove_segment(uint64_t sequence) const {
 
 Status SegmentDirectory::remove_spare(uint64_t number) const {
   return files_->remove(spare_path(number).c_str());
-}
-
-Status SegmentDirectory::retain(uint64_t sequence) const {
-  return files_->rename(segment_path(sequence).c_str(), retained_path(sequence).c_str());
 }
 
 Status SegmentDirectory::remove_retained(uint64_t up_to) const {

@@ -37,12 +37,15 @@ class SegmentDirectory {
   // when this returns. The spare grows if the header names a larger size. *renamed (false at first) records
   // the progress, so that the call can be repeated after `busy`.
   Status install(uint64_t spare, SegmentHeader* header, bool* renamed, plugin::Ref<File>* out) const;
-  // REQUIRES: the oldest segment. sync_directory() must succeed before the next oldest follows.
-  Status recycle(uint64_t sequence, uint64_t spare) const;
+  // Takes the oldest segment out of the log, durably. It is retained for reading if `space_to_retain` is not
+  // 0 and so much is free, or else recycled as `spare`, or else removed. *fate (empty at first) records the
+  // progress, so that the call can be repeated after `busy`. After another error, repeat it with an empty
+  // one: a segment that is gone counts as removed. It must succeed before the next oldest follows.
+  enum class Fate : uint8_t { kRetained, kRecycled, kRemoved };
+  Status release(uint64_t sequence, uint64_t space_to_retain, std::optional<uint64_t> spare,
+                 std::optional<Fate>* fate) const;
   Status remove_segment(uint64_t sequence) const;
   Status remove_spare(uint64_t number) const;
-  // Takes the oldest segment out of the log and keeps it for reading. REQUIRES: as for recycle().
-  Status retain(uint64_t sequence) const;
   // Removes the retained segments up to that one, whichever process retained them.
   Status remove_retained(uint64_t up_to = UINT64_MAX) const;
   // False also if the file system does not say.

@@ -89,6 +89,7 @@ struct Options {
   Clock* clock = nullptr;                          // times syncs, uncached; null: the executor's
   telemetry::WalMetrics* metrics = nullptr;        // may be null; outlives the Wal
   std::atomic<uint64_t>* waiting_since = nullptr;  // a copy of Stats::waiting_since_ns for other threads
+  const std::atomic<uint64_t>* running_ns = nullptr;  // NodeEnvironment::running_ns
   uint32_t version = 1;  // create(): as Wal::require_version(), from the first segment
   // inspect(): read what stands before a damaged header or a cut, too. The log cannot be opened then.
   bool reads_up_to_damage = false;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
+#include "base/durations.h"
 #include "telemetry/log.h"
 #include "telemetry/node_metrics.h"
 #include "wal/range_reader.h"
@@ -412,6 +413,7 @@ bool Writer::put(Request* r, Write* write, uint64_t left) {
 void Writer::perform(Write* write) {
   finish_batch(&write->bytes, write->header);
   const uint64_t write_began = now();
+  const uint64_t running_before = options_.running_ns != nullptr ? options_.running_ns->load() : 0;
   write->status = write->file->write_at(write->header.offset, {write->bytes.data(), write->bytes.size()});
   write->no_space = write->status.code() == Code::kNoSpace;
   if (!write->status) return;
@@ -419,6 +421,7 @@ void Writer::perform(Write* write) {
   write->write_ns = began - write_began;
   write->status = directory_.sync(write->file.get());
   write->sync_ns = now() - began;
+  if (options_.running_ns != nullptr) write->running_ns = options_.running_ns->load() - running_before;
 }
 
 void Writer::run_write(std::shared_ptr<Write> write) {
@@ -468,7 +471,8 @@ void Writer::finish_write(Write* write) {
   stats_.last_sync_ns = write->sync_ns;
   if (const uint64_t took = write->write_ns + write->sync_ns; took > 100'000'000) {
     ++stats_.slow_syncs;
-    stats_.last_slow_sync_ns = took;
+    // If the process hardly ran in that time, it was paused, and the disk is not to blame.
+    stats_.last_slow_sync_ns = write->running_ns && 2 * *write->running_ns < took ? *write->running_ns : took;
   }
   if (options_.metrics != nullptr) {
     options_.metrics->write_duration.observe(write->write_ns);
@@ -550,32 +554,25 @@ void Writer::recycle_front() {
   bool keep = spares_.wants_more() && front.bytes == options_.segment_bytes &&
               !buggify("wal: a segment is removed instead of recycled");
   uint64_t number = spares_.new_number();
-  auto retained = std::make_shared<bool>(false);
+  auto fate = std::make_shared<std::optional<SegmentDirectory::Fate>>();
   jobs_.run_retrying(
       Lane::kBulk,
-      [d = directory_, front, keep, number, retained, space = retained_.space_to_keep(front),
-       gone = false]() mutable {
-        if (!gone) {
-          *retained = space != 0 && d.has_free_space(space) && d.retain(front.sequence).ok();
-          if (!*retained) {
-            if (Status s = keep ? d.recycle(front.sequence, number) : d.remove_segment(front.sequence); !s)
-              return s;
-          }
-          gone = true;
-        }
-        return d.sync_directory();
+      [d = directory_, front, spare = keep ? std::optional(number) : std::nullopt, fate,
+       space = retained_.space_to_keep(front)] {
+        return d.release(front.sequence, space, spare, fate.get());
       },
-      [this, front, keep, number, retained](const Status& s) {
+      [this, front, number, fate](const Status& s) {
         recycling_ = false;
         if (!s.ok()) {
-          // Nothing is lost: the segment stays, and the next batch tries again. A directory that cannot be
-          // synced shows at the next rotation at the latest.
-          log_warn(runtime_.log, s.text());
-          return;
+          // Nothing is lost: the next batch tries again. A directory that cannot be synced shows at the next
+          // rotation at the latest.
+          if (now() < next_release_warning_ns_) return;
+          next_release_warning_ns_ = now() + 10 * kSecond;
+          return log_warn(runtime_.log, s.text());
         }
         segments_.pop_front();
-        if (keep && !*retained) spares_.add_recycled(number);
-        retained_.on_released(front, *retained);
+        if (*fate == SegmentDirectory::Fate::kRecycled) spares_.add_recycled(number);
+        retained_.on_released(front, *fate == SegmentDirectory::Fate::kRetained);
         drop_released();
         pump();
       });

@@ -73,6 +73,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
     bool was_sealed = false;  // the log before this batch
     uint64_t sync_ns = 0;
     uint64_t write_ns = 0;
+    std::optional<uint64_t> running_ns;  // of both, by Options::running_ns
   };
 
   // What the front of the queue needs before it can be written.
@@ -148,6 +149,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
 
   bool start_queued_ = false;
   bool recycling_ = false;
+  uint64_t next_release_warning_ns_ = 0;
   ZeroFiller zero_filler_{directory_, jobs_, options_.zero_ahead_bytes, [this] { pump(); }};
 
   Stats stats_;

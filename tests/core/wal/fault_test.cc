@@ -1,6 +1,7 @@
 // A full disk, and a disk that fails.
 #include <gtest/gtest.h>
 
+#include "support/plugin_host.h"
 #include "support/wal/machine.h"
 
 namespace quorate::wal {
@@ -286,6 +287,67 @@ TEST(WalFull, ALargerSegmentThatDoesNotFitGivesItsSpaceBack) {
   EXPECT_LE(m.files->used(), 3u * (64 << 10));
   m.files->set_quota(20 * (64 << 10));
   EXPECT_TRUE(m.append({large}).ok());
+}
+
+// Appends and releases entries until `segments` more segments have been begun.
+void append_and_release(Machine* m, uint64_t segments) {
+  for (const uint64_t end = m->wal->stats().rotations + segments; m->wal->stats().rotations < end;) {
+    ASSERT_TRUE(m->append({entry(1, m->wal->last().index.value + 1, std::string(3000, 'x'))}).ok());
+    m->wal->release(m->wal->durable().index);
+  }
+  m->executor.run_until_idle();
+}
+
+TEST(WalFault, SegmentsAreReleasedAgainAfterAFailedDirectorySync) {
+  for (const Code code : {Code::kIo, Code::kNoSpace}) {
+    for (const bool retains : {false, true}) {
+      Machine m;
+      ASSERT_TRUE(m.create().ok());
+      if (retains) m.wal->retain(Index(0), 128 << 10);
+      while (m.wal->stats().segments < 3)
+        ASSERT_TRUE(m.append({entry(1, m.wal->last().index.value + 1, std::string(3000, 'x'))}).ok());
+      m.files->fail({FileOp::kSyncDir, "", 1, false, code});
+      m.wal->release(m.wal->durable().index);
+      m.executor.run_until_idle();
+      ASSERT_EQ(m.wal->stats().segments, 3u) << "the release has met the fault";
+      append_and_release(&m, 8);
+      EXPECT_LE(m.wal->stats().segments, 2u);
+      EXPECT_LE(m.files->used("/wal/"), m.wal->stats().bytes_on_disk) << "no file is forgotten";
+      const Position durable = m.wal->durable();
+      m.kill();
+      m.files->power_cut(PowerCut::keep_none());
+      ASSERT_TRUE(m.recover().ok());
+      EXPECT_EQ(m.recovered.last, durable);
+    }
+  }
+}
+
+TEST(WalFault, ASegmentIsRemovedIfAFullDiskRefusesToRenameIt) {
+  Machine m;
+  ASSERT_TRUE(m.create().ok());
+  while (m.wal->stats().segments < 4)
+    ASSERT_TRUE(m.append({entry(1, m.wal->last().index.value + 1, std::string(3000, 'x'))}).ok());
+  m.files->fail({FileOp::kRename, "", 1, true, Code::kNoSpace});
+  m.wal->release(m.wal->durable().index);
+  m.executor.run_until_idle();
+  EXPECT_EQ(m.wal->stats().segments, 1u);
+  EXPECT_FALSE(m.wal->failed());
+}
+
+TEST(WalFault, AReleaseThatKeepsFailingIsLoggedEveryTenSeconds) {
+  const auto log = plugin::make<test::LogLines>();
+  Machine m;
+  m.runtime.log = log.get();
+  ASSERT_TRUE(m.create().ok());
+  while (m.wal->stats().segments < 3)
+    ASSERT_TRUE(m.append({entry(1, m.wal->last().index.value + 1, std::string(3000, 'x'))}).ok());
+  for (const FileOp op : {FileOp::kRename, FileOp::kRemove}) m.files->fail({op, "", 1, true, Code::kIo});
+  m.wal->release(m.wal->durable().index);
+  for (int second = 0; second < 25; ++second) {
+    ASSERT_TRUE(m.append(vote(2)).ok());
+    m.executor.advance(1'000'000'000);
+  }
+  EXPECT_EQ(log->lines().size(), 3u);
 }
 
 }  // namespace

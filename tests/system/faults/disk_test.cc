@@ -227,5 +227,30 @@ TEST_F(BadDisk, BenchmarkThePauseOfWritesWhenTheLeaderHangs) {
   }
 }
 
+// A single member syncs on its loop, until a slow sync moves that to a worker thread.
+TEST_F(BadDisk, APauseOfTheProcessIsNotChargedToTheDiskButASlowSyncIs) {
+  constexpr char kSlow[] = "is slow or hangs";
+  create({}, 1);
+  start();
+  const Channel channel = member(0).connect();
+  for (int pause = 0; pause < 2; ++pause) {
+    delay_disk(0, "wal", Millis(400));  // so that the pause begins during a sync
+    std::jthread writer([&] { EXPECT_EQ(put(channel, "key"), ""); });
+    std::this_thread::sleep_for(Millis(150));
+    kill(member(0).process().pid(), SIGSTOP);
+    std::this_thread::sleep_for(Millis(2500));
+    delay_disk(0, "wal", {});
+    kill(member(0).process().pid(), SIGCONT);
+  }
+  // The member samples its disks at least twice a second, and so before this lease ends.
+  const KeptLease lease(channel, 2);
+  EXPECT_TRUE(lease.outlives_its_ttl());
+  EXPECT_EQ(member(0).log().find(kSlow), std::string::npos);
+  delay_disk(0, "wal", Millis(1500));
+  EXPECT_EQ(put(channel, "key"), "");
+  delay_disk(0, "wal", {});
+  EXPECT_TRUE(logs(0, kSlow));
+}
+
 }  // namespace
 }  // namespace quorate::test

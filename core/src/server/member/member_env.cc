@@ -23,7 +23,8 @@ wal::Options MemberEnv::wal_options() const {
           .sync = !options.unsafe_no_fsync,
           .clock = stopwatch(),
           .metrics = &metrics->wal,
-          .waiting_since = host.log_write_began};
+          .waiting_since = host.log_write_began,
+          .running_ns = host.running_ns};
 }
 
 mvcc::StoreOptions MemberEnv::store_options() const {
