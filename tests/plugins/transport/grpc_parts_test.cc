@@ -84,12 +84,39 @@ TEST(ReceiveWindow, AdmitsAFewLargeMessagesAtATimeAndTheOthersInOrder) {
   EXPECT_EQ(admitted, (std::vector{&first, &second}));
 }
 
+TEST(ReceiveWindow, LetsNoNewcomerOvertakeAndMovesUpBehindACancelledCall) {
+  using Admission = ReceiveWindow<Upload>::Admission;
+  ReceiveWindow<Upload> window(65'535);
+  Upload running{{100'000}}, huge{{9u << 20}}, newcomer{{100'000}};
+  EXPECT_EQ(window.admit(running), Admission::kAdmitted);
+  EXPECT_EQ(window.admit(huge), Admission::kWaiting);
+  EXPECT_EQ(window.admit(newcomer), Admission::kWaiting);
+  std::vector<Upload*> admitted;
+  window.leave(huge, [&](Upload* upload) { admitted.push_back(upload); });
+  EXPECT_EQ(admitted, std::vector{&newcomer});
+}
+
+TEST(ReceiveWindow, LetsSmallMessagesPassWithoutHoldingUpALargeOne) {
+  using Admission = ReceiveWindow<Upload>::Admission;
+  ReceiveWindow<Upload> window(65'535);
+  ASSERT_TRUE(window.adapt_first_window(5u << 20));
+  Upload running{{100'000}}, huge{{9u << 20}};
+  EXPECT_EQ(window.admit(running), Admission::kAdmitted);
+  EXPECT_EQ(window.admit(huge), Admission::kWaiting);
+  std::vector<Upload> small(21, {{50'000}});
+  for (size_t i = 0; i < 20; ++i) EXPECT_EQ(window.admit(small[i]), Admission::kAdmitted);
+  EXPECT_EQ(window.admit(small[20]), Admission::kWaiting) << "only 1 MiB passes";
+  std::vector<Upload*> admitted;
+  window.leave(running, [&](Upload* upload) { admitted.push_back(upload); });
+  EXPECT_EQ(admitted, std::vector{&huge});
+}
+
 TEST(ReceiveWindow, ShrinksTheFirstWindowUntilMostHasBeenTaken) {
   ReceiveWindow<Upload> window(65'535);
-  EXPECT_TRUE(window.adapt_first_window(5u << 20, 65'535));
+  EXPECT_TRUE(window.adapt_first_window(5u << 20));
   EXPECT_EQ(window.first_window(), 1024u);
-  EXPECT_FALSE(window.adapt_first_window(3u << 20, 65'535));
-  EXPECT_TRUE(window.adapt_first_window(1u << 20, 65'535));
+  EXPECT_FALSE(window.adapt_first_window(3u << 20));
+  EXPECT_TRUE(window.adapt_first_window(1u << 20));
   EXPECT_EQ(window.first_window(), 65'535u);
 }
 
