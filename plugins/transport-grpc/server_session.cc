@@ -127,6 +127,8 @@ void ServerCall::finish(uint32_t code, plugin::ByteView why, plugin::View<plugin
   if (code == kGrpcDeadlineExceeded && long_left_ != 0) return session->reset_stream(this, NGHTTP2_CANCEL);
   code_ = code;
   if (!why.empty()) set_text(text(why));
+  if (code == kGrpcUnavailable && long_left_ != 0)
+    return static_cast<ServerSession*>(session)->truncate(this);
   if (!started || out.bytes() == 0) {
     // Nothing of the body is left: the trailers go directly, even when the peer's window is closed.
     end_response(trailers);
@@ -224,7 +226,7 @@ void ServerCall::answer_at_once(uint32_t http_status, uint32_t code, std::string
 
 void ServerCall::reset() {
   reset_call();
-  is_http_ = has_trailers_ = false;
+  is_http_ = has_trailers_ = is_truncated_ = false;
   code_ = 0;
   content_type_.reset();
   ending_.reset();
@@ -360,6 +362,7 @@ Status ServerSession::flush() {
   put_off_head(nullptr);
   if (open_calls() > most_calls_ / 2) allow_more_calls();
   Status status = SessionCore::flush();
+  if (has_truncated_ && status.ok()) end_truncated();
   if (!is_gated_ || !status.ok() || closing()) return status;
   limit_unfinished();
   is_unread_ = output_waits();
@@ -705,10 +708,39 @@ void ServerSession::stream_over(Call* base, uint32_t error, bool peer_reset) {
   detach(call);
 }
 
+// A client retries such a call only if it loses the connection, so the trailers are held back.
+void ServerSession::truncate(ServerCall* call) {
+  call->finishing = false;
+  call->is_truncated_ = has_truncated_ = true;
+  want_flush();
+}
+
+// No other call is cut for the sake of truncated ones. At a stop the others end soon. Otherwise they may be
+// watches that never end, and the trailers are better than a wait.
+void ServerSession::end_truncated() {
+  if (http2_ == nullptr || closing()) return;
+  std::vector<ServerCall*> truncated;
+  for (Call* base = calls_; base != nullptr; base = base->next) {
+    auto* call = static_cast<ServerCall*>(base);
+    if (call->is_truncated_ && !call->finishing) truncated.push_back(call);
+  }
+  has_truncated_ = !truncated.empty();
+  if (!has_truncated_) return;
+  if (is_gated_ && truncated.size() == open_calls())
+    return goaway(NGHTTP2_NO_ERROR, percent_decode(truncated.front()->ending().text));
+  if (is_stopping_) return;
+  for (ServerCall* call : truncated) {
+    call->finishing = true;
+    if (call->out.bytes() == 0) call->end_response({});
+    resume(call);
+  }
+}
+
 // Two steps, so that a call that is already on its way when the client learns of it is still served: GOAWAY
 // with the highest id and a ping; when the ping comes back (or not, in time), GOAWAY with the last id that we
 // serve.
 void ServerSession::drain() noexcept {
+  is_stopping_ = true;
   if (http2_ == nullptr || draining_ || closing()) return;
   draining_ = true;
   nghttp2_submit_shutdown_notice(http2_);

@@ -58,7 +58,7 @@ class ServerCall final : public SharedCall<plugin::ServerWriter>, public plugin:
     std::string text;  // percent-encoded
     std::vector<std::pair<std::string, std::string>> trailers;
   };
-  bool open() const { return session != nullptr && !ended && !finishing; }
+  bool open() const { return session != nullptr && !ended && !finishing && !is_truncated_; }
   bool admit_message(uint64_t size);
   void start_response();
   void submit_head(plugin::View<plugin::Header> metadata);
@@ -81,6 +81,7 @@ class ServerCall final : public SharedCall<plugin::ServerWriter>, public plugin:
 
   bool is_http_ = false;
   bool has_trailers_ = false;                  // they were submitted
+  bool is_truncated_ = false;                  // core has ended it with Unavailable inside a message
   uint32_t code_ = 0;                          // of finish()
   std::unique_ptr<std::string> content_type_;  // null: "application/grpc"
   std::unique_ptr<Ending> ending_;
@@ -159,6 +160,8 @@ class ServerSession final : public SessionOf<plugin::Session>, private plugin::I
   void read_on() override;
   void drop_unfinished() override;
   void turn_away();
+  void truncate(ServerCall* call);
+  void end_truncated();
 
   plugin::CallHandler* handler_;
   plugin::HttpHandler* http_ = nullptr;
@@ -168,12 +171,14 @@ class ServerSession final : public SessionOf<plugin::Session>, private plugin::I
   CallShare share_;
   WaitingShare waiting_;
   FrameGate gate_;
-  uint64_t waits_since_ = 0;  // something is in it; 0: nothing
-  bool is_over_ = false;      // too much is
-  bool is_in_turn_ = true;    // to be read, as Intake says
-  bool is_paused_ = false;    // for one of the two reasons
-  bool is_proven_ = false;    // has finished a call
-  bool is_unread_ = false;    // answers waited for the client after the latest flush
+  uint64_t waits_since_ = 0;    // something is in it; 0: nothing
+  bool is_over_ = false;        // too much is
+  bool is_in_turn_ = true;      // to be read, as Intake says
+  bool is_paused_ = false;      // for one of the two reasons
+  bool is_proven_ = false;      // has finished a call
+  bool is_unread_ = false;      // answers waited for the client after the latest flush
+  bool is_stopping_ = false;    // the host has called drain()
+  bool has_truncated_ = false;  // some call may wait for end_truncated()
   const std::shared_ptr<Spare> spare_;
   const std::shared_ptr<plugin::Intake> intake_;
   std::unique_ptr<RequestHead> head_;  // of the request whose fields are being read

@@ -42,6 +42,14 @@ void add_piece(plugin::LongMessage* message, std::string_view bytes) {
   message->piece({&piece, 1});
 }
 
+// Also passes on that the server closes the connection.
+void run_to_close(Loopback& net) {
+  net.run();
+  if (!net.server->close_asked()) return;
+  net.server->lose();
+  net.client->lose();
+}
+
 TEST(GrpcLongMessage, MayComeInPieces) {
   Loopback net(kGrpc);
   auto call = net.unary("/p.S/M", "question");
@@ -75,11 +83,49 @@ TEST(GrpcLongMessage, ThatIsCutShortOrTooLongIsAnError) {
     message->begin(9);
     add_piece(message, too_long ? "more than nine" : "one ");
     finish(side.writer.get(), 14, "it went away");
-    net.run();
+    run_to_close(net);
     EXPECT_TRUE(call.reader->messages.empty());
     EXPECT_TRUE(call.reader->ended);
     EXPECT_NE(call.reader->code, 0u);
     EXPECT_EQ(net.server->charged(), 0);
+  }
+}
+
+// Ends the first call with Unavailable inside its message.
+void truncate_response(Loopback& net) {
+  ServerSide& side = *net.handler.calls.at(0);
+  long_message(side)->begin(9);
+  add_piece(long_message(side), "one ");
+  net.run();
+  finish(side.writer.get(), 14, "it went away");
+  run_to_close(net);
+}
+
+TEST(GrpcLongMessage, ThatIsCutShortAtAStopClosesTheConnectionAfterTheOtherCalls) {
+  Loopback net(kGrpc);
+  auto cut = net.unary("/p.S/M", "question"), other = net.unary("/p.S/M", "question");
+  net.server->session()->drain();
+  truncate_response(net);
+  EXPECT_FALSE(cut.reader->ended);
+  write(net.handler.calls.at(1)->writer.get(), "answer");
+  finish(net.handler.calls.at(1)->writer.get());
+  run_to_close(net);
+  EXPECT_EQ(other.reader->code, 0u);
+  EXPECT_EQ(other.reader->messages, std::vector<std::string>{"answer"});
+  EXPECT_EQ(cut.reader->cause, EndCause::kConnectionLost);
+  EXPECT_EQ(cut.reader->code, 14u);
+  EXPECT_EQ(net.server->charged(), 0);
+}
+
+TEST(GrpcLongMessage, ThatIsCutShortOnARunningMemberClosesOnlyAConnectionWithoutOtherCalls) {
+  for (const bool has_other_call : {false, true}) {
+    Loopback net(kGrpc);
+    auto cut = net.unary("/p.S/M", "question");
+    auto other = has_other_call ? net.unary("/p.S/M", "question") : Loopback::ClientSide();
+    truncate_response(net);
+    ASSERT_TRUE(cut.reader->ended);
+    EXPECT_EQ(cut.reader->cause == EndCause::kConnectionLost, !has_other_call);
+    EXPECT_FALSE(has_other_call && other.reader->ended);
   }
 }
 
