@@ -16,8 +16,9 @@ void Shutdown::begin(bool can_serve) {
 
 // The peers' connections and listeners stay for as long as the node needs them to transfer its leadership.
 void Shutdown::drain_node() {
-  // A transfer is given up after an election timeout; then calls may need some time to end.
-  after(5'000'000'000 + parts_.options.election_ms * 1'000'000, [this] {
+  // This must come after the node's own limits: an election timeout for a transfer, then 5 s for the calls
+  // and 1 s for the log.
+  after(7'000'000'000 + parts_.options.election_ms * 1'000'000, [this] {
     parts_.log.write(plugin::LogLevel::kWarn, kMainCaller,
                      "calls did not finish before the shutdown timeout; closing their connections", "{}");
     parts_.executor.stop();
