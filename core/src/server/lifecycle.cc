@@ -115,6 +115,7 @@ void Server::assemble() {
                                       [this](wire::Writer& out, int64_t revision) {
                                         context_.header().write(out, revision, context_.term());
                                       });
+  compacted_ = state_.store().compacted();
   assemble_pipeline();
   assemble_cluster();
   assemble_leases();

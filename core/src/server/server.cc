@@ -59,10 +59,10 @@ ApplyQueue::Events Server::apply_events() {
   events.on_applied = [this](const raft::Entry& entry) {
     if (state_.auth.generation() != auth_generation_) on_auth_changed();
     standby_.on_applied();
-    if (!replication_.cluster->alone()) {
+    if (state_.store().compacted() != compacted_) on_compacted();
+    if (!replication_.cluster->alone())
       repair_.self_check().applied(entry.index, state_.store().state_hash());
-      if (gate_.caught_up()) context_.storage_quota().on_applied(entry);
-    }
+    if (gate_.caught_up()) context_.storage_quota().on_applied(entry);
     replication_.pipeline->on_applied(entry.index);
   };
   return events;
@@ -107,6 +107,11 @@ void Server::on_members_changed() {
   replication_.cluster->members_changed();
   bootstrap_.update_identity();
   if (state_.membership.removed().contains(state_.membership.self)) on_removed();
+}
+
+void Server::on_compacted() {
+  compacted_ = state_.store().compacted();
+  context_.calls().for_each_stream([](StreamCall& call) { call.on_compaction(); });
 }
 
 void Server::on_auth_changed() {

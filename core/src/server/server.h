@@ -93,6 +93,7 @@ class Server final : public Node {
   ApplyQueue::Events apply_events();
   mvcc::Store::Events store_events();
   void on_members_changed();
+  void on_compacted();
   void on_auth_changed();
   void wake_writers();
   void on_removed();
@@ -132,6 +133,7 @@ class Server final : public Node {
   TimerId drain_timer_ = 0;
   Task drained_;
   uint64_t auth_generation_ = 0;   // that open calls were checked against
+  int64_t compacted_ = 0;          // the revision of which open calls were notified
   bool sweeping_v2_keys_ = false;  // an entry that expires keys awaits its outcome
   bool confirming_tokens_ = false;
   bool removed_ = false;

@@ -310,6 +310,7 @@ void Stream::join_round() {
 void Stream::on_round() {
   on_dirty_list_ = false;
   send_dirty();
+  if (std::exchange(is_progress_due_, false)) send_early_progress();
 }
 
 uint64_t Stream::pending_events() const {
@@ -484,16 +485,31 @@ void Stream::arm_progress() {
       });
 }
 
+bool Stream::may_get_progress(const Watcher& w) const {
+  return w.progress && w.synced() && w.has_begun(parts_.source.revision()) && w.pending().empty() &&
+         !blocked_;
+}
+
+void Stream::on_compaction() {
+  if (progress_timer_ == 0) return;  // no watcher has asked for progress
+  is_progress_due_ = true;
+  join_round();
+}
+
+// Compactions may be frequent, so their progress must not pile up for a client that does not read.
+void Stream::send_early_progress() {
+  for (const Watcher& w : watchers_) {
+    if (may_get_progress(w) && !full()) respond({.watch_id = w.id});
+  }
+}
+
 void Stream::progress_tick() {
-  const int64_t current = parts_.source.revision();
   bool any = false;
   std::vector<int64_t> idle;
   for (Watcher& w : watchers_) {
     if (!w.progress) continue;
     any = true;
-    const bool synced = w.synced();
-    const bool begun = w.has_begun(current);
-    if (w.quiet && synced && begun && w.pending().empty() && !blocked_) idle.push_back(w.id);
+    if (w.quiet && may_get_progress(w)) idle.push_back(w.id);
     w.quiet = true;
   }
   for (int64_t id : idle) respond({.watch_id = id});

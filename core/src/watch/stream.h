@@ -62,6 +62,9 @@ class Stream {
   void resume(int64_t id);
   // The sink can take output again.
   void on_writable();
+  // Sends the periodic progress with the next round. Without it, a watcher of quiet keys could not resume
+  // after the compaction, although it has missed nothing.
+  void on_compaction();
 
   // ---- For the hub's parts: flow control
   StreamSink& sink() { return sink_; }
@@ -116,6 +119,8 @@ class Stream {
   void start_large(Watcher& watcher);
   void drop(Watcher& watcher);
   void drop_compacted(Watcher& watcher);
+  bool may_get_progress(const Watcher& watcher) const;
+  void send_early_progress();
   void progress_tick();
   void arm_progress();
 
@@ -133,6 +138,7 @@ class Stream {
   uint32_t dirty_at_ = 0;    // in the next round, if it is on its list
   uint32_t sent_bytes_ = 0;  // saturates
   bool on_dirty_list_ = false;
+  bool is_progress_due_ = false;          // in the next round
   bool blocked_ = false;                  // waits for on_writable
   std::shared_ptr<LargeRevision> large_;  // being sent; the stream is blocked meanwhile
 };

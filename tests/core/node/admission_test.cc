@@ -143,6 +143,17 @@ TEST_F(Admission, TheStorageQuotaIsCheckedOnceAndNotForDeletes) {
   EXPECT_TRUE(rig.call("/etcdserverpb.KV/DeleteRange", remove)->ok());
 }
 
+TEST_F(Admission, PipelinedRewritesStopAtTheStorageQuota) {
+  rig.options.quota_bytes = 10 * kLargeValue;
+  start();
+  std::vector<CallRef> calls;
+  calls.reserve(100);
+  for (int i = 0; i < 100; ++i) calls.push_back(rig.call(kPut, rewrite, false));
+  rig.executor.run_until_idle();
+  EXPECT_LE(std::ranges::count_if(calls, [](const CallRef& call) { return call->ok(); }), 11);
+  EXPECT_EQ(calls.back()->text, "etcdserver: mvcc: database space exceeded");
+}
+
 TEST_F(Admission, ALargeTransactionThatRewritesDoesNotAlsoWaitForMemory) {
   start();
   const uint64_t before = last_index();

@@ -231,6 +231,8 @@ class StreamCall : public Call {
   StreamCall* as_stream() final { return this; }
   // The member has begun to serve, or has stopped to: for who watches just that.
   virtual void on_health() {}
+  // The history has been compacted.
+  virtual void on_compaction() {}
   // Its caller may have lost a permission: for a stream that goes on reading keys.
   virtual void on_auth_change() {}
   // The same for a few of its watches, from the id `first` on. Returns where to go on; none: it is done.

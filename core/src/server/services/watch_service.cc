@@ -58,6 +58,9 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     stream_->refuse(api::to_string(error));
     ask_for_more();
   }
+  void on_compaction() override {
+    if (!ended()) stream_->on_compaction();
+  }
   void on_auth_change() override {
     for (std::optional<int64_t> next = INT64_MIN; next && !ended();) next = check_some_watches(*next);
   }
