@@ -17,6 +17,15 @@ namespace quorate::server {
 using plugin::Code;
 using plugin::Status;
 
+namespace {
+
+// As in etcd, the founding members' entries lie before the base, and the first election is for term 2.
+wal::Base founding_base(const Membership& founders) {
+  return {.index = Index(founders.members().size()), .term = Term(1), .members = encode_members(founders)};
+}
+
+}  // namespace
+
 Status Bootstrap::open() {
   const NodeOptions& options = env_.options;
   if (Status s = env_.data_dir.open(files(), options.data_directory, options.wal_directory); !s.ok())
@@ -50,25 +59,24 @@ Status Bootstrap::open() {
 
 // ---- A new member
 
-// Computes the ids as etcd does and writes the first Base. From then on the data directory decides.
+// Writes the first Base. From then on the data directory decides.
 Status Bootstrap::found_cluster() {
-  const NodeOptions& options = env_.options;
-  Membership& membership = state_.membership;
-  std::vector<MemberId> ids;
-  for (const auto& [name, urls] : options.initial_cluster) {
-    MemberInfo info{.id = api::member_id(urls, options.cluster_token).value, .name = "", .peer_urls = urls};
-    std::sort(info.peer_urls.begin(), info.peer_urls.end());
-    if (name == options.name) membership.self = info.id;
-    ids.emplace_back(info.id);
-    membership.set(std::move(info));
-  }
-  if (membership.self == 0)
-    return Status(Code::kInvalid, "--initial-cluster does not contain --name " + options.name);
-  std::sort(ids.begin(), ids.end());
-  membership.cluster_id = api::cluster_id(ids).value;
-  // As in etcd, the founding members' entries lie before the base, and the first election is for term 2.
-  return create_log({.index = Index(ids.size()), .term = Term(1), .members = encode_members(membership)},
-                    new_metadata(), Term(1));
+  state_.membership = founding_members(env_.options);
+  if (state_.membership.self == 0)
+    return Status(Code::kInvalid, "--initial-cluster does not contain --name " + env_.options.name);
+  return create_log(founding_base(state_.membership), new_metadata(), Term(1));
+}
+
+// Such a founder has only asked another one for the members. It keeps its term and its vote.
+Status Bootstrap::found_with_log(wal::Recovered* log, wal::Batch* records) {
+  log_info(env_.runtime.log, "this member has joined a cluster that has not formed, and now founds it");
+  records->base = founding_base(founding_members(env_.options));
+  records->base->directory = log->base.directory;
+  log->base = *records->base;
+  log->start = log->last = log->base.position();
+  log->hard_state.term = std::max(log->hard_state.term, log->base.term);
+  records->hard_state = log->hard_state;
+  return save_root_setup(env_, true);
 }
 
 wal::Metadata Bootstrap::new_metadata() const {
@@ -130,6 +138,13 @@ Status Bootstrap::open_existing() {
     status_.begin_join();
     return {};
   }
+  wal::Batch founding;
+  if (rules().founds_with(log)) {
+    if (status = found_with_log(&log, &founding); !status.ok()) return status;
+  } else if (has_joined_unformed_cluster(log)) {
+    log_warn(env_.runtime.log, "this member joins a cluster of which no member has served yet",
+             {{"action", kStartFoundersAsNew}});
+  }
   mvcc::Recovered recovered;
   status = open_store(log, &recovered);
   if (!status.ok() && (recovered.applied > log.last.index || rules().has_newer_engine(status, log))) {
@@ -142,6 +157,8 @@ Status Bootstrap::open_existing() {
   std::unique_ptr<wal::Wal> wal;
   if (status.ok()) status = open_log(&wal);
   storage_.wal = std::move(wal);
+  // The log writes nothing later without these records, and after a crash the next start writes them again.
+  if (status.ok() && founding.base) storage_.wal->append(std::move(founding), {});
   if (status.ok()) status = restore(std::move(log), recovered);
   if (status.ok()) refresh_identity();
   return status;

@@ -67,6 +67,8 @@ class Bootstrap {
 
   // ---- A new member
   plugin::Status found_cluster();
+  // Makes `log` a founder's. `records` must be the next append.
+  plugin::Status found_with_log(wal::Recovered* log, wal::Batch* records);
   plugin::Status create_log(wal::Base base, const wal::Metadata& metadata, Term term);
   wal::Metadata new_metadata() const;
 

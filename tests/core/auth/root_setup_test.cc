@@ -115,6 +115,23 @@ TEST_F(RootSetup, ALateFounderDoesNotUndoAuthDisable) {
   EXPECT_TRUE(reports_unused_password(2));
 }
 
+TEST_F(RootSetup, AlsoHoldsForFoundersThatFirstStartedAsExisting) {
+  give_password_to_all();
+  for (const size_t i : {1, 2}) rig.member(i).options.join_existing = true;
+  rig.start_all();
+  ASSERT_TRUE(wait([&] { return rig.member(1).joined() && rig.member(2).joined(); }, 30 * kSecond));
+  rig.kill(0);
+  for (const size_t i : {1, 2}) {
+    rig.kill(i);
+    rig.member(i).options.join_existing = false;
+    ASSERT_TRUE(rig.start(i).ok());
+  }
+  ASSERT_TRUE(rig.run_until_ready(30 * kSecond)) << rig.logs();
+  ASSERT_TRUE(rig.start(0).ok());
+  ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
+  expect_closed();
+}
+
 TEST_F(RootSetup, AJoiningMemberChangesNothing) {
   start();
   rig.time.run_for(6 * kSecond);

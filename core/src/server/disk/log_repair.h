@@ -29,6 +29,10 @@ inline constexpr std::string_view kRelearns = "relearns";  // wal::Metadata::con
 inline constexpr std::string_view kReplaceMember =
     "if `quoratectl status` shows a healthy majority of other members, replace this one: move "
     "--data-dir aside, run `quoratectl member replace`, and start with the settings that it prints";
+inline constexpr std::string_view kStartFoundersAsNew =
+    "if the cluster is new and does not form, restart its founders with --initial-cluster-state=new. If it "
+    "has "
+    "had data, that would found an empty cluster in its place";
 inline constexpr std::string_view kQuarantineHint =
     "If this member has *.damaged files, `quoratectl snapshot save --data-dir DIR --salvage FILE` reads them";
 inline constexpr std::string_view kAside = ".damaged";  // the suffix of quarantined files

@@ -39,6 +39,28 @@ bool is_complete(const wal::Recovered& log) {
   return log.base.term <= Term(1) && log.start.index == log.base.index;
 }
 
+// A member publishes its name before it serves. A member that has lost its log begins an empty one, too.
+bool has_joined_unformed_cluster(const wal::Recovered& log) {
+  if (log.last.index || log.metadata.config == kRelearns) return false;
+  const Membership known = membership_in(log);
+  return std::ranges::all_of(known.members(), [](const auto& member) { return member.second.name.empty(); });
+}
+
+Membership founding_members(const NodeOptions& options) {
+  Membership founders;
+  std::vector<MemberId> ids;
+  for (const auto& [name, urls] : options.initial_cluster) {
+    MemberInfo info{.id = api::member_id(urls, options.cluster_token).value, .name = "", .peer_urls = urls};
+    std::sort(info.peer_urls.begin(), info.peer_urls.end());
+    if (name == options.name) founders.self = info.id;
+    ids.emplace_back(info.id);
+    founders.set(std::move(info));
+  }
+  std::sort(ids.begin(), ids.end());
+  founders.cluster_id = api::cluster_id(ids).value;
+  return founders;
+}
+
 std::vector<std::string> own_peer_urls(const NodeOptions& options) {
   for (const auto& [name, urls] : options.initial_cluster) {
     if (name == options.name) return urls;
@@ -78,6 +100,15 @@ Status OpenRules::check_force(const wal::Recovered& log, const Membership& membe
                       std::string(kQuarantineHint));
   }
   return {};
+}
+
+bool OpenRules::founds_with(const wal::Recovered& log) const {
+  if (options_.join_existing || options_.force_new_cluster || !has_joined_unformed_cluster(log)) return false;
+  const Membership founders = founding_members(options_);
+  if (founders.cluster_id != log.metadata.cluster.value || founders.self != log.metadata.member.value)
+    return false;
+  // An older log may have come back, beside the state that the member has received since.
+  return encode_members(founders) == members_in(log) && !has_newer_engine(Status(Code::kCorruption), log);
 }
 
 // A learner never leads, and so cannot send a snapshot.

@@ -22,6 +22,11 @@ Membership membership_in(const wal::Recovered& log);
 // Whether the log reaches back to the beginning, and so holds everything that the engine had.
 bool is_complete(const wal::Recovered& log);
 
+// Whether the member has joined, has never held an entry, and knows of no member that has served.
+bool has_joined_unformed_cluster(const wal::Recovered& log);
+
+// The members of --initial-cluster, with the ids that etcd computes. `self` is 0 if --name is not among them.
+Membership founding_members(const NodeOptions& options);
 std::vector<std::string> own_peer_urls(const NodeOptions& options);
 // For LogNote::started_as.
 std::string started_as(const NodeOptions& options);
@@ -43,6 +48,10 @@ class OpenRules {
   plugin::Status check_engine(const std::string& engine) const;
   // For a start that obeys --force-new-cluster.
   static plugin::Status check_force(const wal::Recovered& log, const Membership& members);
+
+  // Whether a founder that was first started as `existing` is now started as `new`, and may found its
+  // cluster.
+  bool founds_with(const wal::Recovered& log) const;
 
   plugin::Status on_damaged_log(const plugin::Status& why, const wal::Recovered& log, NewLog* out) const;
   // not_found: the directory has no member's data.

@@ -7,6 +7,7 @@
 
 #include "base/buggify.h"
 #include "peer/methods.h"
+#include "server/disk/log_repair.h"
 #include "server/replication/snapshot_fetch.h"
 #include "server/state/members_record.h"
 #include "snapshot/request.h"
@@ -305,7 +306,7 @@ void Snapshots::Outgoing::end(const Status& why) {
   drop_source();
   for (const auto& [member, state] : std::exchange(members_, {})) {
     if (!state.has_all) ++owner_.sent_[member].failed;
-    if (!why.ok())
+    if (!why.ok() && owner_.is_warning_due(member))
       log_warn(owner_.runtime_.log, "a snapshot for a member failed",
                {{"remote-peer-id", member}, {"detail", why.text()}});
     owner_.refuse(member);
@@ -347,6 +348,12 @@ void Snapshots::need(MemberId member, Index least) {
     if (auto shared = share(member, least)) return shared->add(member);
     mvcc::Store* store = hooks_.store();
     if (store == nullptr || outgoing_.size() >= kMostOutgoing) return refuse(member);
+    if (!store->applied()) {
+      if (is_warning_due(member))
+        log_warn(runtime_.log, "a member waits for a snapshot, but the cluster has not formed yet",
+                 {{"remote-peer-id", member}, {"action", kStartFoundersAsNew}});
+      return refuse(member);
+    }
     outgoing_.push_back(std::make_shared<Outgoing>(this, store->applied()));
     auto outgoing = outgoing_.back();
     outgoing->add(member);
@@ -359,6 +366,15 @@ void Snapshots::refuse(MemberId member) {
   runtime_.executor->post([this, alive = alive_, member] {
     if (*alive && hooks_.wants(member)) hooks_.refuse(member);
   });
+}
+
+// Raft asks again with each heartbeat.
+bool Snapshots::is_warning_due(MemberId member) {
+  const uint64_t now_ns = runtime_.executor->clock().monotonic_ns();
+  uint64_t& next_ns = next_warning_ns_[member];
+  if (now_ns < next_ns) return false;
+  next_ns = now_ns + 10 * kSecond;
+  return true;
 }
 
 void Snapshots::housekeeping() {

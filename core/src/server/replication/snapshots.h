@@ -129,6 +129,7 @@ class Snapshots {
   bool needs_hash(MemberId member) const { return !hooks_.needs_hash || hooks_.needs_hash(member); }
   void fetched(const plugin::Status& status, Received received);
   void refuse(MemberId member);
+  bool is_warning_due(MemberId member);
   void housekeeping();
 
   const Runtime runtime_;
@@ -139,6 +140,7 @@ class Snapshots {
   std::shared_ptr<SnapshotFetch> incoming_;
   uint64_t fetch_began_ns_ = 0;
   Transfers sent_, received_;
+  std::map<MemberId, uint64_t> next_warning_ns_;
   uint32_t failures_ = 0;  // of fetching, one after the other
   Index no_room_for_;
   TimerId pause_timer_ = 0;  // after a failure
