@@ -79,6 +79,7 @@ TEST(Package, TheProgramAndItsPluginsAreHardened) {
     const std::string text = read_text(folder / "out");
     for (const char* part : {"DYN (", "GNU_RELRO", "BIND_NOW", "__stack_chk_fail"})
       EXPECT_NE(text.find(part), std::string::npos) << part << " in " << file;
+    EXPECT_NE(text.find("_chk@"), std::string::npos) << "_FORTIFY_SOURCE in " << file;
   }
 }
 
