@@ -32,7 +32,7 @@ jobs:
           persist-credentials: false
       - name: Restore the caches of the compiler and the linter
         id: cache
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@v6
         with:
           path: /var/cache/ci
           key: debian-12-${{ github.sha }}
@@ -45,7 +45,7 @@ jobs:
           /src/.ci/run
       - name: Save the caches
         if: ${{ !cancelled() && steps.cache.outputs.cache-hit != 'true' }}
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with:
           path: /var/cache/ci
           key: ${{ steps.cache.outputs.cache-primary-key }}

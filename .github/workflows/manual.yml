@@ -23,7 +23,7 @@ jobs:
         with:
           persist-credentials: false
       - run: scripts/docs/build-site build/docs-site
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/docs-site
   publish:
@@ -34,4 +34,4 @@ jobs:
       id-token: write
     environment: github-pages
     steps:
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@v5
