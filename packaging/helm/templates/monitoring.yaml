@@ -24,7 +24,9 @@ metadata:
   name: {{ $name }}
   {{- include "quorate.metadataWith" (list . .Values.serviceMonitor) | nindent 2 }}
 spec:
+  {{- /* Aggregations drop the label `namespace`, without which no AlertmanagerConfig gets an alert. */}}
   {{- .Files.Get "prometheus-alerts.yml" | replace `job=~".*quorate.*"` (printf "job=%q" $job)
+      | replace "labels: {" (printf "labels: {namespace: %q, " .Release.Namespace)
       | replace $runbooks (.Values.serviceMonitor.runbookURL | default $runbooks)
       | replace `job=~".*backup.*"` (printf `job="backup/%s/%s"` .Release.Namespace .Release.Name) | nindent 2 }}
 {{- end }}

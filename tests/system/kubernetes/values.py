@@ -176,6 +176,12 @@ class Values(unittest.TestCase):
                 self.assertEqual(alert["annotations"]["runbook_url"], f"{page}#{alert['alert'].lower()}")
         self.assertIn("runbookURL", helm_template({"serviceMonitor": {"runbookURL": published + "#top"}}).stderr)
 
+    def test_each_alert_has_the_namespace_by_which_an_alertmanager_config_selects_it(self):
+        rules = Rendered({"serviceMonitor": {"enabled": True}}).first("PrometheusRule")
+        alerts = [alert for group in rules["spec"]["groups"] for alert in group["rules"]]
+        self.assertEqual({(alert["labels"].get("namespace"), alert["labels"]["severity"]) for alert in alerts},
+                         {("shop", "warning"), ("shop", "critical")})
+
     def test_the_job_keeps_its_name_unless_a_prefix_is_given(self):
         for values, prefix in (({}, "quorate/"), ({"jobPrefix": "quorate-etcd"}, "quorate-etcd/")):
             rendered = Rendered({"serviceMonitor": {"enabled": True, **values}})
