@@ -16,6 +16,8 @@ COLUMNS = {
 }
 JUDGED = ("this", "this-256")
 ALLOWED_WAIT_MS = 1000
+# By row, server and activity. docs/reference/limits.md gives this bound for a client beside others that freeze.
+ACCEPTED_WAITS_MS = {("frozen_readers", "this-256", "new connection"): 15_000}
 
 
 def number(text):
@@ -46,8 +48,8 @@ class Result:
         self.errors = records("bystander error")
         self.disturbance_errors = records("disturbance error")
         # A step of the abandoned lease includes its TTL. The expiry delay is its figure.
-        waits = [(number(wait), name) for name, _, wait in records("bystander") if name != "abandoned lease"]
-        self.wait, self.slowest = max(waits, default=(0, None))
+        self.waits = [(number(wait), name) for name, _, wait in records("bystander") if name != "abandoned lease"]
+        self.wait, self.slowest = max(self.waits, default=(0, None))
 
     def error_kinds(self):
         """Which call meets an error is chance, so only the text counts. A hang counts for each activity."""
@@ -71,12 +73,13 @@ class Result:
         return "; ".join(parts)
 
 
-def failures(ours, etcd):
+def failures(row, server, ours, etcd):
     """A lost lease is among the errors. Without a result of etcd, no error is allowed."""
     yield from sorted(ours.error_kinds() - (etcd.error_kinds() if etcd else set()))
-    allowed = max(ALLOWED_WAIT_MS, etcd.wait if etcd else 0)
-    if ours.wait > allowed:
-        yield f"{ours.slowest} waited {ours.wait} ms, above {allowed} ms"
+    for wait, name in ours.waits:
+        allowed = max(ACCEPTED_WAITS_MS.get((row, server, name), ALLOWED_WAIT_MS), etcd.wait if etcd else 0)
+        if wait > allowed:
+            yield f"{name} waited {wait} ms, above {allowed} ms"
     for name, _, text in ours.disturbance_errors:
         yield f"the disturbance failed: {name}: {text}"
 
@@ -110,7 +113,7 @@ def main(folder):
         f"FAILED {row}, {server}: {failure}"
         for row, results in rows.items()
         for server in JUDGED if server in results
-        for failure in failures(results[server], results.get("etcd"))
+        for failure in failures(row, server, results[server], results.get("etcd"))
     ) or 0
 
 
