@@ -60,7 +60,8 @@ class Operator:
     def configure_prometheus(self):
         self.monitor.receive(self.files / "prometheus")
         self.monitor.sh("""install -D -t /etc/prometheus prometheus.yml
-            echo 'global: {scrape_interval: 2s, evaluation_interval: 2s}' >>/etc/prometheus/prometheus.yml""")
+            sed -i 's/scrape_interval: .*/scrape_interval: 2s/' /etc/prometheus/prometheus.yml
+            echo 'global: {evaluation_interval: 2s}' >>/etc/prometheus/prometheus.yml""")
         self.install_targets()
 
     def query(self, expression, label):

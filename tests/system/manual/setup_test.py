@@ -126,6 +126,16 @@ class Files(ShellTest):
             self.assertIn("rules found", self.install_prometheus(script))
         self.assertNotIn("alert rules", self.sh("quoratectl setup --client=app"))
 
+    def test_each_job_is_scraped_as_often_as_grafana_assumes(self):
+        self.sh("quoratectl setup a=h; quoratectl setup --standby=dr s=i")
+        config = self.text("prometheus/prometheus.yml")
+        self.assertEqual(re.findall(r"job_name: (.*)\n    scrape_interval: 15s\n", config),
+                         ["backup", "quorate-etcd", "quorate-etcd-dr"])
+        self.sh("sed -i -e /scrape_interval/d -e '$a# edited' quorate-cluster/prometheus/prometheus.yml")
+        self.assertIn("Add what is new", self.sh("quoratectl setup"))
+        self.assertEqual(self.text("prometheus/prometheus.yml"), config + "# edited\n")
+        self.assertNotIn("Add what is new", self.sh("quoratectl setup"))
+
     def test_every_call_updates_the_rules_also_in_a_directory_of_0_8_0(self):
         self.sh("quoratectl setup a=h")
         rules, config = (self.text(f"prometheus/{name}.yml") for name in ("prometheus-alerts", "prometheus"))

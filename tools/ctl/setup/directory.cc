@@ -40,6 +40,17 @@ void add_further_names(const Record& record, const std::string& name, std::vecto
   }
 }
 
+// Releases up to 0.9.0 set no interval. The operator may have edited the file, so it is not written anew.
+bool add_scrape_intervals(const fs::path& folder) {
+  std::string config = read_if_present(folder / "prometheus.yml");
+  const std::string targets = std::string(kTargetFiles) + kPrometheusFolder;
+  if (config.find("scrape_interval") != config.npos || config.find(targets) == config.npos) return false;
+  for (size_t at = config.size(); at != 0 && (at = config.rfind(targets, at - 1)) != config.npos;)
+    config.insert(at, kScrapeInterval);
+  write_files(folder, {{"prometheus.yml", config}});
+  return true;
+}
+
 }  // namespace
 
 bool Directory::has_cluster(const fs::path& path) { return fs::exists(path / kRecordFile); }
@@ -180,6 +191,7 @@ Changes Directory::update_settings() {
     write_files(path_ / "prometheus", {{name, text}});
     (name.ends_with(".json") ? changes.has_new_targets : changes.has_new_jobs) = true;
   }
+  if (add_scrape_intervals(path_ / "prometheus")) changes.has_new_jobs = true;
   return changes;
 }
 

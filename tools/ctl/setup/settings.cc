@@ -153,8 +153,8 @@ Files prometheus_files(const Record& record) {
   std::ostringstream config;
   config << "rule_files:\n  - " << kPrometheusFolder << "/" << kRulesFile << "\nscrape_configs:\n";
   for (const auto& [job, targets] : jobs) {
-    config << "  - job_name: " << job << "\n    file_sd_configs:\n      - files: [" << kPrometheusFolder
-           << "/" << job << ".json]\n";
+    config << "  - job_name: " << job << "\n"
+           << kScrapeInterval << kTargetFiles << kPrometheusFolder << "/" << job << ".json]\n";
     files[job + ".json"] = R"([{"targets": [)" + join(targets, ", ") + "]}]\n";
   }
   files["prometheus.yml"] = config.str();

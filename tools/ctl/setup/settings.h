@@ -14,6 +14,10 @@ inline constexpr char kRulesFile[] = "prometheus-alerts.yml";
 inline constexpr char kOldRulesFile[] = "prometheus-alerts.yml.old";
 // Where our package has that file. The prometheus.yml of 0.8.0 names it there.
 inline constexpr char kPackagedRulesFolder[] = "/usr/share/quorate/monitoring";
+// Lines of a job in prometheus.yml. Grafana assumes this interval, and takes rates over four of them. With
+// Prometheus's default of a minute, that range has a single sample.
+inline constexpr char kScrapeInterval[] = "    scrape_interval: 15s\n";
+inline constexpr char kTargetFiles[] = "    file_sd_configs:\n      - files: [";
 inline constexpr char kMemberList[] = "ETCD_INITIAL_CLUSTER=";
 inline constexpr int64_t kBackupMetricsPort = 2382;
 
