@@ -378,6 +378,44 @@ TEST_F(Ctl, WatchAndKeepAliveOutliveARestart) {
   EXPECT_PRED2(has, renewer->out(), "expired or revoked.\n");
 }
 
+TEST_F(Ctl, QuietWatchesOutliveACompactionAndARestartAndPrintNoProgress) {
+  server_.kill9();
+  server_.setup().flags.emplace_back("--watch-progress-notify-interval=100ms");
+  ASSERT_TRUE(server_.start());
+  ASSERT_EQ(sh("mkfifo in && quoratectl put a first"), "0 OK\n");
+  std::vector<std::unique_ptr<Process>> watchers;
+  for (const std::string format : {"simple", "json", "fields", "protobuf"})
+    watchers.push_back(start("exec quoratectl watch a --rev=1 -w " + format));
+  watchers.push_back(start("exec 3<>in && echo watch a --rev=1 >&3 && exec quoratectl watch -i <&3"));
+  Server copy(quorate());
+  ASSERT_TRUE(copy.start());
+  const auto mirror = start("exec quoratectl make-mirror --prefix=a --rev=2 " + copy.endpoint());
+  const auto is_mirrored = [&](const char* value) {
+    return wait_until(kWait, [&] { return has(outcome(copy.endpoint(), "get a"), value); });
+  };
+  // JSON has the values in base64.
+  const auto all_print = [&](const char* value, const char* encoded) {
+    for (size_t i = 0; i < watchers.size(); ++i)
+      ASSERT_TRUE(prints(*watchers[i], i == 1 ? encoded : value)) << i << watchers[i]->err();
+  };
+  ASSERT_NO_FATAL_FAILURE(all_print("first", "Zmlyc3Q="));
+  ASSERT_TRUE(is_mirrored("first"));
+
+  ASSERT_EQ(sh("quoratectl put b 1 && quoratectl put b 2"), "0 OK\nOK\n");
+  // By the third notification of a new watch, the others have had theirs.
+  ASSERT_TRUE(prints(*start("exec quoratectl watch a --progress-notify"),
+                     "progress notify: 4\nprogress notify: 4\nprogress notify: 4\n"));
+  for (const auto& watcher : watchers) EXPECT_FALSE(has(watcher->out(), "progress")) << watcher->out();
+  EXPECT_EQ(split_lines(watchers[1]->out()).size(), 1u);
+  ASSERT_PRED2(has, ctl("compaction 4"), "0 compacted");
+  server_.kill9();
+  ASSERT_TRUE(server_.start());
+  ASSERT_EQ(ctl("put a second"), "0 OK\n");
+  ASSERT_NO_FATAL_FAILURE(all_print("second", "c2Vjb25k"));
+  EXPECT_TRUE(is_mirrored("second")) << mirror->err();
+  EXPECT_EQ(watchers.back()->out(), "PUT\na\nfirst\nPUT\na\nsecond\n");
+}
+
 TEST_F(Ctl, InteractiveWatchTakesSeveralRequests) {
   EXPECT_EQ(sh("mkfifo in && quoratectl put a 1 && quoratectl put 'b b' 2"), "0 OK\nOK\n");
   const auto watcher = start("exec quoratectl watch -i <in");

@@ -29,6 +29,7 @@ bool pause(const std::stop_token& stop, std::chrono::seconds duration) {
 struct WatchSpec {
   pb::WatchCreateRequest request;
   std::vector<std::string> command;  // run for each event
+  bool prints_progress = false;
 };
 
 std::string variable(const char* name) {
@@ -64,7 +65,8 @@ WatchSpec watch_spec(const Arguments& arguments) {
   spec.request.set_range_end(range.end);
   spec.request.set_start_revision(arguments.integer("rev"));
   spec.request.set_prev_kv(arguments.boolean("prev-kv"));
-  spec.request.set_progress_notify(arguments.boolean("progress-notify"));
+  spec.request.set_progress_notify(true);  // keeps the resume point of a quiet watch ahead of compaction
+  spec.prints_progress = arguments.boolean("progress-notify");
   return spec;
 }
 
@@ -96,16 +98,19 @@ void run_for_event(const std::vector<std::string>& command, int64_t revision, co
 }
 
 // Prints events until the watch ends.
-void follow(const Context& context, WatchStream& stream, const std::vector<std::string>& command) {
+void follow(const Context& context, WatchStream& stream, const WatchSpec& spec) {
+  constexpr int64_t kRequestedProgress = -1;  // the watch id in the response to the command `progress`
   pb::WatchResponse response;
   client::Status status;
   for (; (status = stream.next(response)).ok(); response.Clear()) {
-    if (response.events().empty())
+    if (response.events().empty()) {
+      if (!spec.prints_progress && response.watch_id() != kRequestedProgress) continue;
       print("progress notify: " + std::to_string(response.header().revision()) + "\n");
+    }
     context.printer().watch(response);
-    if (command.empty()) continue;
+    if (spec.command.empty()) continue;
     for (const mvccpb::Event& event : response.events())
-      run_for_event(command, response.header().revision(), event);
+      run_for_event(spec.command, response.header().revision(), event);
   }
   if (status.code == Code::kCanceled) return;
   report_cancellation(status);
@@ -116,9 +121,9 @@ void follow(const Context& context, WatchStream& stream, const std::vector<std::
 class BackgroundWatch {
  public:
   BackgroundWatch(const Context& context, std::unique_ptr<WatchStream> stream, const WatchSpec& spec)
-      : stream_(std::move(stream)), thread_([this, &context, command = spec.command] {
+      : stream_(std::move(stream)), thread_([this, &context, spec] {
           try {
-            follow(context, *stream_, command);
+            follow(context, *stream_, spec);
           } catch (const Failure& failure) {  // the main thread is blocked on standard input
             if (*failure.what() != 0) print_error("Error: " + std::string(failure.what()) + "\n");
             _exit(failure.exit_code());
@@ -268,6 +273,7 @@ class Mirror {
     request.set_key(keys_.key);
     request.set_range_end(keys_.end);
     request.set_start_revision(first);
+    request.set_progress_notify(true);  // as in watch_spec()
     const auto stream = value_of(WatchStream::open(source_.connection(), request));
     for (pb::WatchResponse response;; response.Clear()) {
       check(stream->next(response));
@@ -317,7 +323,7 @@ int watch(const Arguments& arguments) {
   if (arguments.boolean("interactive")) watch_interactively(Context(arguments));
   const WatchSpec spec = watch_spec(arguments);
   const Context context(arguments);
-  if (const auto stream = open_watch(context, spec)) follow(context, *stream, spec.command);
+  if (const auto stream = open_watch(context, spec)) follow(context, *stream, spec);
   throw Failure(kInterrupted, "watch is canceled by the server");
 }
 
