@@ -152,6 +152,12 @@ TEST_F(Findings, CoverUnfinishedChanges) {
   EXPECT_EQ(found(), "not-started@4! no-spare even-size versions");
 }
 
+TEST_F(Findings, ListVersionsFromOldToNew) {
+  reports_[0].quorate_version = "0.10.0";
+  reports_[1].quorate_version = "0.9.0";
+  EXPECT_PRED2(has, text(), "different versions: 0.9.0 on n2; 0.10.0 on n1; 1.0.0 on n3.");
+}
+
 TEST_F(Findings, AMemberOfAnotherClusterDoesNotCountAsUp) {
   reports_[2].cluster_id = 8;
   EXPECT_EQ(found(), "unreachable@3! stranger! no-spare");

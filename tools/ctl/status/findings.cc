@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstring>
 #include <map>
 
 #include "tools/ctl/status/tls_findings.h"
@@ -404,7 +405,13 @@ class Inspection {
                ", so its version and engine are unknown: " + printable(report.metrics_error) + ".");
   }
 
-  using LabelsByVersion = std::map<std::string, std::vector<std::string>>;
+  // As text, 0.10.0 would come before 0.9.0.
+  struct IsOlder {
+    bool operator()(const std::string& a, const std::string& b) const {
+      return strverscmp(a.c_str(), b.c_str()) < 0;
+    }
+  };
+  using LabelsByVersion = std::map<std::string, std::vector<std::string>, IsOlder>;
   static std::string list_versions(const LabelsByVersion& labels) {
     std::vector<std::string> parts;
     parts.reserve(labels.size());
