@@ -37,5 +37,16 @@ TEST(Install, TheUnitAllowsEveryAddressFamilyInUse) {
     EXPECT_NE(line.find(family), std::string::npos) << family;
 }
 
+// From systemd 257 on, DynamicUser= alone puts /var/tmp on a tmpfs that is too small for a snapshot.
+TEST(Install, EveryUnitKeepsItsTemporaryFilesOnDisk) {
+  int units = 0;
+  for (const auto& entry : std::filesystem::directory_iterator(QUORATE_SOURCE_DIR "/packaging")) {
+    if (entry.path().extension() != ".service") continue;
+    ++units;
+    EXPECT_NE(read_text(entry.path()).find("\nPrivateTmp=yes\n"), std::string::npos) << entry.path();
+  }
+  EXPECT_GE(units, 2);
+}
+
 }  // namespace
 }  // namespace quorate::test
