@@ -32,6 +32,13 @@ void let_signals_end_us() {
   pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
 }
 
+bool is_standard_output(const std::string& path) {
+  struct stat file {};
+  struct stat output {};
+  return stat(path.c_str(), &file) == 0 && S_ISREG(file.st_mode) && fstat(STDOUT_FILENO, &output) == 0 &&
+         file.st_dev == output.st_dev && file.st_ino == output.st_ino;
+}
+
 // Root's files below `folder` become its owner's. By descriptors, and not where a file has a second name: who
 // may write here must not be given what lies elsewhere.
 void give_to(const struct stat& owner, int folder, int depth) {
@@ -118,6 +125,16 @@ bool take_engine(std::vector<std::string>* arguments, std::string* to) {
 
 int migrate_data(const Config& config, const PluginsConfig& plugins, const std::string& to, LogSink* log) {
   let_signals_end_us();
+  if (is_standard_output(plugins.source)) {
+    log->write(
+        LogLevel::kFatal, kMigrateCaller,
+        "the output goes to the plugin configuration that migrate reads; no data was moved",
+        json_fields({{"plugins", plugins.source},
+                     {"action",
+                      "if the shell has emptied that file, restore it from a copy or from another member; "
+                      "if the member had no such file, delete it. Then send the output to another file"}}));
+    return 1;
+  }
   Plugins loaded(log);
   const std::string& data = config.node.data_directory;
   log->write(LogLevel::kInfo, kMigrateCaller, "migrating the data to another engine",

@@ -108,6 +108,28 @@ TEST(MigrateCommand, PrintsTheRestOfTheFileUnchanged) {
   }
 }
 
+TEST(MigrateCommand, RefusesToWriteIntoTheFileThatItReads) {
+  Node node;
+  node.serve_once("rocksdb");
+  const auto migrate_into = [&](const std::string& file, const std::string& flag) {
+    NodeRun command({"migrate", "--to=lmdb", "--data-dir", node.data, flag}, {},
+                    [&] { dup2(open(file.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0600), STDOUT_FILENO); });
+    const int code = command.wait();
+    return std::to_string(code) + " " + command.err();
+  };
+  const std::string chosen = node.plugins("rocksdb"), own = node.data + "/plugins.toml";
+  std::filesystem::create_symlink(node.folder / "rocksdb.toml", node.folder / "link");
+  for (const std::string& refusal :
+       {migrate_into(node.folder / "link", chosen), migrate_into(own, "--log-level=error")}) {
+    EXPECT_TRUE(refusal.starts_with("1 ") && contains(refusal, "no data was moved")) << refusal;
+    EXPECT_TRUE(contains(refusal, "restore it from a copy") && contains(refusal, "delete it")) << refusal;
+  }
+  node.serve_once("rocksdb");
+  const std::string moved = migrate_into(node.folder / "new.toml", node.plugins("rocksdb"));
+  EXPECT_TRUE(moved.starts_with("0 ")) << moved;
+  EXPECT_TRUE(contains(read_text(node.folder / "new.toml"), "storage-lmdb"));
+}
+
 // As on a machine where the node is a service: the operator is root, the node is not.
 TEST(MigrateCommand, WhatRootMovesStaysItsOwners) {
   if (geteuid() != 0) GTEST_SKIP() << "only root can move somebody else's data";
