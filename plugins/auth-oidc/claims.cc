@@ -46,11 +46,20 @@ std::vector<std::string> values_of(const json_t* claim) {
   return values;
 }
 
+// A provider signs logout tokens like ID tokens, with the same issuer, audience and subject.
+bool is_logout_token(const json_t* header) {
+  std::string type(text_at(header, "typ"));
+  for (char& c : type) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return type == "logout+jwt" || type == "application/logout+jwt";
+}
+
 Status check_header(const json_t* header, const ProviderOptions& provider) {
   const std::string_view algorithm = text_at(header, "alg");
   if (std::ranges::count(provider.algorithms, algorithm) == 0)
     return invalid("the token's algorithm " + in_quotes(algorithm) + " is not in the option algorithms");
   if (json_object_get(header, "crit") != nullptr) return invalid("the token has a critical header extension");
+  if (is_logout_token(header))
+    return invalid("the token is a logout token; pass an ID token or an access token");
   return {};
 }
 

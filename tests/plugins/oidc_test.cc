@@ -156,6 +156,16 @@ TEST_F(Oidc, WrongClaimsAreRefusedWithTheReason) {
   for (const auto& [changes, expected] : kCases) EXPECT_PRED2(has, verify_with(changes), expected) << changes;
 }
 
+TEST_F(Oidc, ALogoutTokenIsTheOnlyTypeThatIsRefused) {
+  use();
+  for (const char* type : {"logout+jwt", "Logout+JWT", "application/logout+jwt", "APPLICATION/LOGOUT+JWT"})
+    EXPECT_PRED2(has, verify(key_.sign(claims(), {{"typ", type}})),
+                 "invalid: provider p: the token is a logout");
+  for (const Json& type :
+       Json::array({"JWT", "at+jwt", "application/at+jwt", "x-logout+jwt", "", 7, nullptr}))
+    EXPECT_EQ(verify(key_.sign(claims(), {{"typ", type}})), kAnn) << type;
+}
+
 TEST_F(Oidc, AnAlgorithmThatIsNotConfiguredOrDoesNotFitTheKeyIsRefused) {
   const SigningKey rsa("rsa", 2048), weak("weak", 1024);
   Json pinned = rsa.jwk(), for_encryption = rsa.jwk();
