@@ -306,6 +306,17 @@ groups:
           summary: "The backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old."
           description: The agent's log says whether the cluster or the store fails.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratebackupbehind
+      # Six hours in all leave time to retry a large snapshot. The ranges bridge the restarts of an agent.
+      - alert: QuorateBackupSnapshotOverdue
+        expr: >-
+          time() - max by (job) (max_over_time(quorate_backup_snapshot_timestamp_seconds{job=~".*backup.*"}[1h]) > 0)
+          > max by (job) (last_over_time(quorate_backup_snapshot_interval_seconds{job=~".*backup.*"}[1h])) + 3600
+        for: 5h
+        labels: {severity: warning}
+        annotations:
+          summary: "The latest snapshot of {{ $labels.job }} is {{ $value | humanizeDuration }} old."
+          description: The backup keeps growing, and a restore takes ever longer. The agent's log names the cause.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratebackupsnapshotoverdue
       - alert: QuorateBackupAgentGone
         expr: >-
           count by (job) (last_over_time(quorate_backup_age_seconds{job=~".*backup.*"}[1d]))

@@ -257,6 +257,25 @@ TEST_F(Continuous, TheAgeGrowsWhileUsersCannotBeSavedAlsoAcrossARestart) {
   EXPECT_TRUE(restore().code == 0 && has(read_text(output_), "annabel"));
 }
 
+TEST_F(Continuous, TheMetricsShowAnOverdueSnapshotWhileChangesAreStored) {
+  ASSERT_NO_FATAL_FAILURE(start_source());
+  fs::create_directory(folder_ / "spool");
+  const auto running =
+      agent({"--metrics-addr=" + metrics_, "--spool-dir=" + folder_ / "spool", "--snapshot-interval=1s"});
+  wait_until_current();
+  ASSERT_EQ(metric("snapshot_interval_seconds"), 1);
+  const auto overdue_seconds = [&] {
+    return static_cast<double>(archive::now_ns()) / archive::kSecond - metric("snapshot_timestamp_seconds") -
+           1;
+  };
+  fs::rename(folder_ / "spool", folder_ / "away");
+  ASSERT_TRUE(wait_until(kWait, [&] { return has(running->err(), "cannot take a snapshot"); }));
+  EXPECT_TRUE(is_stored(put("key")));
+  EXPECT_GT(overdue_seconds(), 0);
+  fs::rename(folder_ / "away", folder_ / "spool");
+  EXPECT_TRUE(wait_until(kWait, [&] { return overdue_seconds() < 0; }));
+}
+
 TEST_F(Continuous, ALostOrDamagedChangeFileIsRepairedByASnapshot) {
   ASSERT_NO_FATAL_FAILURE(start_source());
   const auto running = agent({"--metrics-addr=" + metrics_});

@@ -17,12 +17,15 @@ std::string metric(const std::string& name, const char* type, const char* help, 
 
 std::string seconds(int64_t ns) { return format_fixed(static_cast<double>(ns) / kSecond, 3); }
 
-std::string metrics_text(const Progress& progress, const std::string& age) {
+std::string metrics_text(const Environment& env, const std::string& age) {
+  const Progress& progress = env.progress;
   return metric("age_seconds", "gauge", "Age of the newest moment that can be restored.", age) +
          metric("revision", "gauge", "The last revision that can be restored.",
                 std::to_string(progress.revision)) +
          metric("snapshot_timestamp_seconds", "gauge", "When the latest snapshot was taken.",
                 seconds(progress.snapshot_time_ns)) +
+         metric("snapshot_interval_seconds", "gauge", "The age at which a snapshot is due to be replaced.",
+                seconds(env.schedule.snapshot_interval_ns)) +
          metric("queued_bytes", "gauge", "Changes that wait for the store.",
                 std::to_string(progress.queued_bytes)) +
          metric("errors_total", "counter", "Failed polls, snapshots, writes, checks and deletes.",
@@ -32,8 +35,7 @@ std::string metrics_text(const Progress& progress, const std::string& age) {
 tools::ProbeServer::Response respond(const Environment& env, std::string_view path) {
   const int64_t current_ns = env.progress.current_ns,
                 age_ns = std::max<int64_t>(env.clock.now_ns() - current_ns, 0);
-  if (path == "/metrics")
-    return {200, metrics_text(env.progress, current_ns == 0 ? "+Inf" : seconds(age_ns))};
+  if (path == "/metrics") return {200, metrics_text(env, current_ns == 0 ? "+Inf" : seconds(age_ns))};
   if (path == "/livez") return {200, "ok\n"};
   if (path != "/readyz" && path != "/health") return {404, "see /metrics, /readyz and /livez\n"};
   if (current_ns == 0) return {503, "nothing can be restored yet; see the agent's log\n"};

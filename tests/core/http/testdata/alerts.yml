@@ -144,3 +144,20 @@ tests:
       - expr: *firing
         eval_time: 1m
         exp_samples: [{labels: '{alertname="QuorateDataDirectoryLost", instance="lost"}', value: 1}]
+
+  - name: snapshots that keep failing, also across restarts, but no late one and no longer interval
+    interval: 30m
+    input_series:
+      - {series: 'quorate_backup_snapshot_timestamp_seconds{job="backup-failing"}', values: 1+0x20}
+      - {series: 'quorate_backup_snapshot_interval_seconds{job="backup-failing"}', values: 3600+0x20}
+      - series: 'quorate_backup_snapshot_timestamp_seconds{job="backup-restarting"}'
+        values: 1+0x6 stale 1+0x2 0 1+0x8
+      - {series: 'quorate_backup_snapshot_interval_seconds{job="backup-restarting"}', values: 3600+0x6 stale 3600+0x12}
+      - {series: 'quorate_backup_snapshot_timestamp_seconds{job="backup-retried"}', values: 1+0x11 21600+1800x8}
+      - {series: 'quorate_backup_snapshot_interval_seconds{job="backup-retried"}', values: 3600+0x20}
+      - {series: 'quorate_backup_snapshot_timestamp_seconds{job="backup-daily"}', values: 1+0x20}
+      - {series: 'quorate_backup_snapshot_interval_seconds{job="backup-daily"}', values: 86400+0x20}
+    promql_expr_test:
+      - expr: group by (job) (count_over_time(ALERTS{alertname=~".*SnapshotOverdue", alertstate="firing"}[8h]))
+        eval_time: 8h
+        exp_samples: [{labels: '{job="backup-failing"}', value: 1}, {labels: '{job="backup-restarting"}', value: 1}]
