@@ -160,7 +160,7 @@ class MemoryStore final : public Store {
   bool read(const std::string& name, const Sink& sink, uint64_t) override {
     return objects().contains(name) && (sink(objects().at(name)), true);
   }
-  std::unique_ptr<Upload> create(const std::string& name) override {
+  std::unique_ptr<Upload> create(const std::string& name, uint64_t) override {
     return std::make_unique<Pending>(*this, name);
   }
   void remove(const std::string& name) override {

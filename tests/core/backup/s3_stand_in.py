@@ -134,7 +134,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         require(not once("error-in-200"), 200, "InternalError")
         if once("only-blanks"):
             return self.reply(200, "  ")
-        self.create(key, b"".join(uploads[upload][n] for n in re.findall(r"<PartNumber>(\d+)", self.body.decode())))
+        parts = [uploads[upload][n] for n in re.findall(r"<PartNumber>(\d+)", self.body.decode())]
+        print("parts of", *map(len, parts), flush=True)
+        if "equal-parts" in QUIRKS:  # as Cloudflare R2
+            require(len(set(map(len, parts[:-1]))) <= 1 and len(parts[-1]) <= len(parts[0]), 400, "InvalidPart")
+        require("refuses-parts" not in QUIRKS, 400, "InvalidPart")
+        self.create(key, b"".join(parts))
         del uploads[upload]
         return self.reply(200, xml("CompleteMultipartUploadResult", Key=key), blanks=3 if "blanks" in QUIRKS else 0,
                           cut=0 if once("loses-completion") else None)

@@ -28,9 +28,12 @@ class S3 : public testing::Test {
     options_.endpoint = "http://localhost:" + port;
     store_ = open_s3(options_);
   }
-  bool put(const std::string& name, std::string_view bytes) {
-    const std::unique_ptr<Upload> upload = store_->create(name);
-    for (size_t at = 0; at < bytes.size(); at += 1 << 20) upload->append(bytes.substr(at, 1 << 20));
+  bool put(const std::string& name, std::string_view bytes, uint64_t expected_bytes = 0) {
+    const std::unique_ptr<Upload> upload = store_->create(name, expected_bytes);
+    std::mt19937 random(1);
+    // Compressed frames differ in size.
+    for (size_t at = 0, size = 0; at < bytes.size(); at += size)
+      upload->append(bytes.substr(at, size = 1 + random() % (1 << 19)));
     return upload->commit();
   }
   std::string get(const std::string& name) {
@@ -84,6 +87,34 @@ TEST_F(S3, ObjectsSurviveEveryQuirkAndAreNeverReplaced) {
     EXPECT_EQ(get("small"), "first");
     EXPECT_TRUE(get("large") == bytes);
     EXPECT_LT(test::split_lines(server_->err()).size(), 50u) << "retries back off";
+  }
+}
+
+TEST_F(S3, AllPartsButTheLastHaveOneSize) {
+  start("equal-parts");
+  const std::string bytes = large() + large() + large();
+  EXPECT_TRUE(put("large", bytes));
+  EXPECT_TRUE(get("large") == bytes);
+  EXPECT_CONTAINS(server_->out(), "parts of 8388608 8388608 8388608 3145728\n");
+}
+
+TEST_F(S3, ThePartsOfAHugeObjectGrowToFitTenThousand) {
+  start("equal-parts");
+  constexpr uint64_t kExpected = uint64_t{100} << 30;
+  ASSERT_TRUE(put("huge", large() + large(), kExpected));
+  const uint64_t part = std::stoull(split(test::split_lines(server_->out()).at(1), ' ').at(2));
+  EXPECT_GE(10'000 * part, kExpected + kExpected / 100);
+  EXPECT_LT(9'000 * part, kExpected);
+}
+
+TEST_F(S3, RefusedPartsAreNotBlamedOnTheRegion) {
+  start("refuses-parts");
+  try {
+    put("large", large());
+    ADD_FAILURE() << "the upload succeeded";
+  } catch (const Failure& failure) {
+    EXPECT_CONTAINS(failure.what(), "InvalidPart");
+    EXPECT_PRED_FORMAT2(testing::IsNotSubstring, "--s3-region", failure.what());
   }
 }
 

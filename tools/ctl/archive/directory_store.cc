@@ -117,7 +117,7 @@ class DirectoryStore final : public Store {
     return true;
   }
 
-  std::unique_ptr<Upload> create(const std::string& name) override {
+  std::unique_ptr<Upload> create(const std::string& name, uint64_t) override {
     return std::make_unique<FileUpload>(root_, name);
   }
 

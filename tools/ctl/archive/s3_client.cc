@@ -164,6 +164,8 @@ std::string S3Client::advice(const Transfer& transfer, const Credentials& creden
   if (transfer.request.method[0] == 'D' && reply.status / 100 == 4)
     return "; allow deletes, or set --retain=0";
   if (is_transient(reply) || reply.status == 507) return "";
+  // The server has begun this upload, so the region and the endpoint are right.
+  if (transfer.request.query.contains("uploadId") && reply.status != 403) return "";
   const std::string cure = reply.code == "NoSuchBucket" ? "; create the bucket first"
                            : reply.status == 403        ? "; check the permissions of " + credentials.origin
                                                         : "; check --s3-region and --s3-endpoint";

@@ -46,7 +46,7 @@ class S3Store final : public Store {
     return true;
   }
 
-  std::unique_ptr<Upload> create(const std::string& name) override;
+  std::unique_ptr<Upload> create(const std::string& name, uint64_t expected_bytes) override;
 
   void remove(const std::string& name) override {
     const S3Reply reply = client_.send({"DELETE", name});
@@ -92,10 +92,14 @@ class S3Store final : public Store {
   std::atomic<Conditions> conditions_ = Conditions::kUnknown;
 };
 
-// One request for a small object, and a multipart upload for a large one.
+// One request for a small object, and a multipart upload for a large one. All parts but the last have one
+// size, which Cloudflare R2 requires.
 class S3Upload final : public Upload {
  public:
-  S3Upload(S3Store& store, std::string name) : store_(store), name_(std::move(name)) {}
+  S3Upload(S3Store& store, std::string name, uint64_t expected_bytes)
+      : store_(store),
+        name_(std::move(name)),
+        part_bytes_(std::max(kMinPartBytes, expected_bytes / kPlannedParts)) {}
   ~S3Upload() override {
     try {
       if (!id_.empty())
@@ -107,14 +111,13 @@ class S3Upload final : public Upload {
   }
 
   void append(std::string_view bytes) override {
-    // Parts grow, because an object has at most 10,000. This reaches 800 GiB.
-    if (buffer_.size() >= (size_t{8} << 20) * (1 + count_ / 500)) send_part();
+    while (buffer_.size() >= part_bytes_) send_part();
     buffer_ += bytes;
   }
 
   bool commit() override {
     if (count_ == 0) return store_.commit({"PUT", name_, {}, buffer_});
-    send_part();
+    while (!buffer_.empty()) send_part();
     const std::string parts = "<CompleteMultipartUpload>" + parts_ + "</CompleteMultipartUpload>";
     if (!store_.commit({.method = "POST",
                         .name = name_,
@@ -127,6 +130,9 @@ class S3Upload final : public Upload {
   }
 
  private:
+  static constexpr uint64_t kMinPartBytes = 8 << 20;
+  static constexpr uint64_t kPlannedParts = 9'900;  // of the 10,000 that an object may have
+
   void send_part() {
     S3Client& client = store_.client();
     if (count_ == 0) {
@@ -137,20 +143,22 @@ class S3Upload final : public Upload {
       id_ = parse_xml(client.call(request).body).get("InitiateMultipartUploadResult.UploadId", "");
     }
     const std::string number = std::to_string(++count_);
+    const std::string_view part = std::string_view(buffer_).substr(0, part_bytes_);
     const std::string etag =
-        client.call({"PUT", name_, {{"partNumber", number}, {"uploadId", id_}}, buffer_}).etag;
+        client.call({"PUT", name_, {{"partNumber", number}, {"uploadId", id_}}, part}).etag;
     parts_ += "<Part><PartNumber>" + number + "</PartNumber><ETag>" + xml_escape(etag) + "</ETag></Part>";
-    buffer_.clear();
+    buffer_.erase(0, part.size());
   }
 
   S3Store& store_;
   const std::string name_;
+  const uint64_t part_bytes_;
   std::string buffer_, id_, parts_;
   size_t count_ = 0;
 };
 
-std::unique_ptr<Upload> S3Store::create(const std::string& name) {
-  return std::make_unique<S3Upload>(*this, name);
+std::unique_ptr<Upload> S3Store::create(const std::string& name, uint64_t expected_bytes) {
+  return std::make_unique<S3Upload>(*this, name, expected_bytes);
 }
 
 }  // namespace

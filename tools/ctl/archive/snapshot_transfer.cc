@@ -24,7 +24,7 @@ void SnapshotTransfer::download(const Environment& env, const Source& source) {
 }
 
 Header SnapshotTransfer::upload(const Archive& archive, const std::stop_token& stop) const {
-  const std::unique_ptr<Upload> upload = archive.store->create(header.name);
+  const std::unique_ptr<Upload> upload = archive.store->create(header.name, header.size);
   ObjectWriter writer(archive.key, header, [&](std::string_view bytes) { upload->append(bytes); });
   std::string buffer(1 << 20, 0);
   for (uint64_t offset = 0, size = 0; offset < static_cast<uint64_t>(header.size); offset += size) {

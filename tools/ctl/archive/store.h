@@ -39,8 +39,9 @@ class Store {
   // Passes the object, or with a `limit` only its first bytes, to `sink`, which may throw. False: no such
   // object.
   virtual bool read(const std::string& name, const Sink& sink, uint64_t limit = 0) = 0;
-  // The store must outlive the result.
-  virtual std::unique_ptr<Upload> create(const std::string& name) = 0;
+  // The store must outlive the result. An object of many gigabytes needs `expected_bytes`, which it may
+  // exceed by 1%.
+  virtual std::unique_ptr<Upload> create(const std::string& name, uint64_t expected_bytes = 0) = 0;
   // A missing object is no error.
   virtual void remove(const std::string& name) = 0;
   // For a process that is stopping: from now on, a failed request is not repeated.
