@@ -131,9 +131,11 @@ TEST_F(Admission, ASmallReadDoesNotQueueBehindLongOnes) {
 TEST_F(Admission, TheStorageQuotaIsCheckedOnceAndNotForDeletes) {
   rig.options.quota_bytes = kLargeValue * 3 / 2;
   start();
+  const uint64_t before = last_index();
   const CallRef first = rig.call(kPut, rewrite, false), second = rig.call(kPut, rewrite);
   EXPECT_TRUE(first->ok()) << first->text;
-  EXPECT_TRUE(second->ok()) << "it was admitted before the first one filled the quota";
+  EXPECT_EQ(second->text, "etcdserver: mvcc: database space exceeded");
+  EXPECT_EQ(last_index(), before + 3) << "the second was admitted, and is refused by the alarm before it";
 
   EXPECT_EQ(rig.call(kPut, small_put)->text, "etcdserver: mvcc: database space exceeded");
   const api::DeleteRangeRequest remove{.key = "small"};

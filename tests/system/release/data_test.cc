@@ -29,7 +29,7 @@ struct Variant {
   // Only this value makes 0.2.0 write a segment of version 2, so its clusters have users in version 1.
   bool has_huge_value() const { return release == "0.2.0" && members == 1; }
   bool has_checkpoints() const { return has_users() && release != "0.2.0"; }  // of leases, and index records
-  bool has_quotas() const { return release >= "0.5.0"; }                      // and leader priorities
+  bool has_quotas() const { return strverscmp(release.c_str(), "0.5.0") >= 0; }  // and leader priorities
   std::string engine_of(int member) const {
     return engine == "mixed" ? std::array{"rocksdb", "leveldb", "lmdb"}.at(member - 1) : engine;
   }

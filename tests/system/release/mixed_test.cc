@@ -23,7 +23,7 @@ class MixedUpgrade : public testing::Test {
   void SetUp() override {
     ASSERT_NE(env_or("QUORATE_OLD_BUILD", ""), "") << "run scripts/soak.d/30-upgrade";
     old_version_ = split_lines(run({{old_binary_, "--version"}}).out).at(0);
-    if (old_version_ < "quorate 0.4.0") GTEST_SKIP() << "only from 0.4.0 on";
+    if (strverscmp(old_version_.c_str(), "quorate 0.4.0") < 0) GTEST_SKIP() << "only from 0.4.0 on";
     ASSERT_TRUE(cluster_.start()) << cluster_.log();
   }
 
