@@ -56,6 +56,15 @@ TEST_F(Founders, FormTheClusterOnceTheyStartAsNewAndKeepTheirVotes) {
   for (size_t i = 0; i < 3; ++i) EXPECT_EQ(get(i, "key"), "value");
 }
 
+TEST_F(Founders, OneThatStartsAsNewGivesTheFirstLeaderItsMajority) {
+  start_two_as_existing();
+  const Term term = server(0).storage().raft->term();
+  rig.time.run_for(kSecond);
+  restart_as_new(1);
+  ASSERT_TRUE(rig.run_until_ready(5 * kSecond)) << rig.logs();
+  EXPECT_EQ(server(0).storage().raft->term(), term);
+}
+
 TEST_F(Founders, DoNotFoundWithOtherFlags) {
   start_two_as_existing();
   rig.member(1).options.cluster_token = "another";
