@@ -496,10 +496,12 @@ void Stream::on_compaction() {
   join_round();
 }
 
-// Compactions may be frequent, so their progress must not pile up for a client that does not read.
 void Stream::send_early_progress() {
+  if (full()) return;  // compactions may be frequent, and the client may never read
   for (const Watcher& w : watchers_) {
-    if (may_get_progress(w) && !full()) respond({.watch_id = w.id});
+    // Go's client before 3.5.9 resumes at the revision of a notification, and would get that event again.
+    const bool has_latest_event = !w.quiet && w.next() > parts_.source.revision();
+    if (may_get_progress(w) && !has_latest_event) respond({.watch_id = w.id});
   }
 }
 

@@ -55,9 +55,25 @@ TEST_F(EarlyProgress, FollowsTheEventsOfTheSameRound) {
   watch({.key = "a", .progress_notify = true});
   const int64_t before = rig_.put("b", "1");
   rig_.call("/etcdserverpb.KV/Put", api::PutRequest{.key = "a"}, false);
+  rig_.call("/etcdserverpb.KV/Put", api::PutRequest{.key = "b"}, false);
   compact(before);
   EXPECT_EQ(client_->take().events.size(), 1u);
-  EXPECT_EQ(client_->take().header->revision, before + 1);
+  EXPECT_EQ(client_->take().header->revision, before + 2);
+}
+
+TEST_F(EarlyProgress, DoesNotRepeatTheRevisionOfTheLastEvent) {
+  watch({.key = "a", .progress_notify = true});
+  compact(rig_.put("a", "1"));
+  EXPECT_EQ(client_->take().events.size(), 1u);
+  EXPECT_FALSE(client_->has_response());
+}
+
+TEST_F(EarlyProgress, ReachesEveryWatchOfALargeStream) {
+  constexpr size_t kWatches = 30'000;
+  for (size_t i = 0; i < kWatches; ++i) watch({.key = "a", .progress_notify = true});
+  client_->call().stop_reading();
+  compact(rig_.put("b", "1"));
+  EXPECT_EQ(client_->call().messages.size(), kWatches);
 }
 
 TEST_F(EarlyProgress, IsNotSentToAWatchThatLags) {
