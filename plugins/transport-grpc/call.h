@@ -31,6 +31,7 @@ struct Call {
   uint64_t credit = 1;
   uint64_t began_ns = 0;
   bool waits_for_room = false;
+  bool has_passed = false;     // it was admitted before larger ones that wait
   bool is_parked = false;      // a compressed message waits in the session's queue; later bytes are held
   bool headers_done = false;   // the first block is complete
   bool remote_closed = false;  // END_STREAM came

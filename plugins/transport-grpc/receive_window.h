@@ -4,11 +4,14 @@
 // ones stay within 8 MiB, or if it is alone. The others wait in the order of their arrival, and so their
 // bytes stay at the client, however many calls it makes.
 //
-// When many first windows have piled up, new calls get a smaller one. Messages that would have fitted into
-// the usual one are small. Up to 1 MiB of those pass the waiting ones, and do not hold them up.
+// A message of at most half the size of the first waiting one may pass, up to 1 MiB in all. Those count
+// separately, so they do not delay the waiting ones.
+//
+// When many first windows have piled up, new calls get a smaller one.
 //
 // [loop] It only decides, and the session opens the windows. Calls are borrowed until leave(). `Call` has the
-// fields `admitted` and `waits_for_room`, which only this changes until then, and a MessageReader `in`.
+// fields `admitted`, `has_passed` and `waits_for_room`, which only this changes until then, and a
+// MessageReader `in`.
 #pragma once
 
 #include <algorithm>
@@ -33,14 +36,14 @@ class ReceiveWindow {
     kWaiting,    // leave() of another call will admit it
   };
 
-  explicit ReceiveWindow(uint32_t first_window) : usual_window_(first_window), first_window_(first_window) {}
+  explicit ReceiveWindow(uint32_t first_window) : first_window_(first_window) {}
 
   // A part of the call's message has arrived.
   Admission admit(Call& call) {
     if (call.admitted != 0 || !call.in.knows_length() || call.in.announced() <= first_window_)
       return Admission::kNotNeeded;
     if (call.waits_for_room) return Admission::kWaiting;
-    if ((waiting_.empty() || may_pass(call)) && try_admit(call)) return Admission::kAdmitted;
+    if (waiting_.empty() ? try_admit(call) : try_pass(call)) return Admission::kAdmitted;
     call.waits_for_room = true;
     waiting_.push_back(&call);
     return Admission::kWaiting;
@@ -51,7 +54,7 @@ class ReceiveWindow {
   void leave(Call& call, const OnAdmitted& on_admitted) {
     if (call.admitted == 0 && !call.waits_for_room) return;
     if (std::exchange(call.waits_for_room, false)) std::erase(waiting_, &call);
-    uint64_t& sum = sum_for(call.admitted);
+    uint64_t& sum = std::exchange(call.has_passed, false) ? passed_bytes_ : admitted_bytes_;
     QUORATE_TRANSPORT_ASSERT(call.admitted <= sum, "the sum includes each admitted message");
     sum -= std::exchange(call.admitted, 0);
     while (!waiting_.empty() && try_admit(*waiting_.front())) {
@@ -65,36 +68,36 @@ class ReceiveWindow {
   uint32_t first_window() const { return first_window_; }
   // Adapts the first window to the bytes that are held unasked. Returns whether the peer must be notified of
   // a change.
-  bool adapt_first_window(uint64_t unasked_bytes) {
+  bool adapt_first_window(uint64_t unasked_bytes, uint32_t usual_window) {
     constexpr uint64_t kMuchUnasked = 4u << 20;
     constexpr uint32_t kSmallWindow = 1024;
     uint32_t window = first_window_;
-    if (unasked_bytes > std::max<uint64_t>(kMuchUnasked, 2 * usual_window_))
-      window = std::min(kSmallWindow, usual_window_);
-    if (unasked_bytes < kMuchUnasked / 2 && waiting_.empty()) window = usual_window_;
+    if (unasked_bytes > std::max<uint64_t>(kMuchUnasked, 2 * usual_window))
+      window = std::min(kSmallWindow, usual_window);
+    if (unasked_bytes < kMuchUnasked / 2 && waiting_.empty()) window = usual_window;
     return std::exchange(first_window_, window) != window;
   }
 
  private:
-  static constexpr uint64_t kMaxPassingBytes = 1u << 20;
-
-  uint64_t& sum_for(uint64_t bytes) { return bytes <= usual_window_ ? small_bytes_ : large_bytes_; }
-  bool may_pass(const Call& call) const {
-    return call.in.announced() <= usual_window_ && small_bytes_ + call.in.announced() <= kMaxPassingBytes;
-  }
   bool try_admit(Call& call) {
     const uint64_t bytes = call.in.announced();
-    const bool is_alone = large_bytes_ == 0 && small_bytes_ <= kMaxPassingBytes;
-    if (!is_alone && !may_pass(call) && small_bytes_ + large_bytes_ + bytes > kMaxLargeMessageBytes)
-      return false;
+    if (admitted_bytes_ != 0 && admitted_bytes_ + bytes > kMaxLargeMessageBytes) return false;
     call.admitted = static_cast<uint32_t>(bytes);
-    sum_for(bytes) += bytes;
+    admitted_bytes_ += bytes;
+    return true;
+  }
+  bool try_pass(Call& call) {
+    constexpr uint64_t kMaxPassedBytes = 1u << 20;
+    const uint64_t bytes = call.in.announced();
+    if (2 * bytes > waiting_.front()->in.announced() || passed_bytes_ + bytes > kMaxPassedBytes) return false;
+    call.admitted = static_cast<uint32_t>(bytes);
+    call.has_passed = true;
+    passed_bytes_ += bytes;
     return true;
   }
 
   std::deque<Call*> waiting_;
-  uint64_t small_bytes_ = 0, large_bytes_ = 0;  // of the admitted messages
-  const uint32_t usual_window_;
+  uint64_t admitted_bytes_ = 0, passed_bytes_ = 0;
   uint32_t first_window_;  // as the peer was notified last
 };
 

@@ -427,7 +427,7 @@ void SessionCore::open_window(Call* call) {
 }
 
 void SessionCore::set_first_window() {
-  if (!window_.adapt_first_window(ledger_.unasked())) return;
+  if (!window_.adapt_first_window(ledger_.unasked(), options_.stream_window)) return;
   const nghttp2_settings_entry setting = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window_.first_window()};
   nghttp2_submit_settings(http2_, NGHTTP2_FLAG_NONE, &setting, 1);
   want_flush();

@@ -65,13 +65,13 @@ struct Upload {
     uint64_t announced() const { return length; }
   } in;
   uint32_t admitted = 0;
-  bool waits_for_room = false;
+  bool waits_for_room = false, has_passed = false;
 };
 
 TEST(ReceiveWindow, AdmitsAFewLargeMessagesAtATimeAndTheOthersInOrder) {
   using Admission = ReceiveWindow<Upload>::Admission;
   ReceiveWindow<Upload> window(1000);
-  Upload huge{{20u << 20}}, small{{1000}}, first{{5u << 20}}, gone{{2000}}, second{{5u << 20}};
+  Upload huge{{20u << 20}}, small{{1000}}, first{{5u << 20}}, gone{{2u << 20}}, second{{5u << 20}};
   EXPECT_EQ(window.admit(huge), Admission::kAdmitted);
   EXPECT_EQ(window.admit(small), Admission::kNotNeeded);
   for (Upload* upload : {&first, &gone, &second}) EXPECT_EQ(window.admit(*upload), Admission::kWaiting);
@@ -87,7 +87,7 @@ TEST(ReceiveWindow, AdmitsAFewLargeMessagesAtATimeAndTheOthersInOrder) {
 TEST(ReceiveWindow, LetsNoNewcomerOvertakeAndMovesUpBehindACancelledCall) {
   using Admission = ReceiveWindow<Upload>::Admission;
   ReceiveWindow<Upload> window(65'535);
-  Upload running{{100'000}}, huge{{9u << 20}}, newcomer{{100'000}};
+  Upload running{{100'000}}, huge{{9u << 20}}, newcomer{{2u << 20}};
   EXPECT_EQ(window.admit(running), Admission::kAdmitted);
   EXPECT_EQ(window.admit(huge), Admission::kWaiting);
   EXPECT_EQ(window.admit(newcomer), Admission::kWaiting);
@@ -96,27 +96,39 @@ TEST(ReceiveWindow, LetsNoNewcomerOvertakeAndMovesUpBehindACancelledCall) {
   EXPECT_EQ(admitted, std::vector{&newcomer});
 }
 
-TEST(ReceiveWindow, LetsSmallMessagesPassWithoutHoldingUpALargeOne) {
+TEST(ReceiveWindow, LetsSmallerMessagesPassWithoutHoldingUpALargeOne) {
   using Admission = ReceiveWindow<Upload>::Admission;
   ReceiveWindow<Upload> window(65'535);
-  ASSERT_TRUE(window.adapt_first_window(5u << 20));
   Upload running{{100'000}}, huge{{9u << 20}};
   EXPECT_EQ(window.admit(running), Admission::kAdmitted);
   EXPECT_EQ(window.admit(huge), Admission::kWaiting);
-  std::vector<Upload> small(21, {{50'000}});
-  for (size_t i = 0; i < 20; ++i) EXPECT_EQ(window.admit(small[i]), Admission::kAdmitted);
-  EXPECT_EQ(window.admit(small[20]), Admission::kWaiting) << "only 1 MiB passes";
+  std::vector<Upload> small(11, {{100'000}});
+  for (size_t i = 0; i < 10; ++i) EXPECT_EQ(window.admit(small[i]), Admission::kAdmitted);
+  EXPECT_EQ(window.admit(small[10]), Admission::kWaiting) << "only 1 MiB passes";
   std::vector<Upload*> admitted;
   window.leave(running, [&](Upload* upload) { admitted.push_back(upload); });
   EXPECT_EQ(admitted, std::vector{&huge});
 }
 
+TEST(ReceiveWindow, KeepsThePassingLaneFreeOfMessagesLikeTheWaitingOnes) {
+  using Admission = ReceiveWindow<Upload>::Admission;
+  ReceiveWindow<Upload> window(65'535);
+  std::vector<Upload> large(16, {{1'000'000}});
+  for (size_t i = 0; i < large.size(); ++i)
+    EXPECT_EQ(window.admit(large[i]), i < 8 ? Admission::kAdmitted : Admission::kWaiting);
+  for (int i = 0; i < 100; ++i) {
+    Upload smaller{{70'000}};
+    ASSERT_EQ(window.admit(smaller), Admission::kAdmitted);
+    window.leave(smaller, [](Upload*) { ADD_FAILURE() << "it has freed nothing for the large ones"; });
+  }
+}
+
 TEST(ReceiveWindow, ShrinksTheFirstWindowUntilMostHasBeenTaken) {
   ReceiveWindow<Upload> window(65'535);
-  EXPECT_TRUE(window.adapt_first_window(5u << 20));
+  EXPECT_TRUE(window.adapt_first_window(5u << 20, 65'535));
   EXPECT_EQ(window.first_window(), 1024u);
-  EXPECT_FALSE(window.adapt_first_window(3u << 20));
-  EXPECT_TRUE(window.adapt_first_window(1u << 20));
+  EXPECT_FALSE(window.adapt_first_window(3u << 20, 65'535));
+  EXPECT_TRUE(window.adapt_first_window(1u << 20, 65'535));
   EXPECT_EQ(window.first_window(), 65'535u);
 }
 
