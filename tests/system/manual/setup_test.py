@@ -136,6 +136,12 @@ class Files(ShellTest):
         self.assertEqual(self.text("prometheus/prometheus.yml"), config + "# edited\n")
         self.assertNotIn("Add what is new", self.sh("quoratectl setup"))
 
+    def test_a_job_with_a_timeout_of_its_own_gets_no_interval(self):
+        self.sh("quoratectl setup a=h")
+        self.sh("sed -i 's/scrape_interval: 15s/scrape_timeout: 30s/' quorate-cluster/prometheus/prometheus.yml")
+        self.sh("quoratectl setup")
+        self.assertNotIn("scrape_interval", self.text("prometheus/prometheus.yml"))
+
     def test_every_call_updates_the_rules_also_in_a_directory_of_0_8_0(self):
         self.sh("quoratectl setup a=h")
         rules, config = (self.text(f"prometheus/{name}.yml") for name in ("prometheus-alerts", "prometheus"))

@@ -44,7 +44,10 @@ void add_further_names(const Record& record, const std::string& name, std::vecto
 bool add_scrape_intervals(const fs::path& folder) {
   std::string config = read_if_present(folder / "prometheus.yml");
   const std::string targets = std::string(kTargetFiles) + kPrometheusFolder;
-  if (config.find("scrape_interval") != config.npos || config.find(targets) == config.npos) return false;
+  // A timeout above the interval would make the file invalid.
+  const bool has_own_timing =
+      config.find("scrape_interval") != config.npos || config.find("scrape_timeout") != config.npos;
+  if (has_own_timing || config.find(targets) == config.npos) return false;
   for (size_t at = config.size(); at != 0 && (at = config.rfind(targets, at - 1)) != config.npos;)
     config.insert(at, kScrapeInterval);
   write_files(folder, {{"prometheus.yml", config}});
