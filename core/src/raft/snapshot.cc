@@ -28,7 +28,8 @@ void RaftCore::report_snapshot(MemberId member, bool ok) {
   if (!ok) at->second.snapshot.reset();
   at->second.become_probe();
   // Before the first commit no snapshot may exist, and the member may since have started with the same base.
-  if (!ok && !at->second.match && commit_ == log_.base().index) at->second.next = commit_ + 1;
+  if (!ok && !at->second.match && commit_ == log_.base().index && commit_ < leader->first_own)
+    at->second.next = commit_ + 1;
   at->second.probe_sent = true;  // not at once: after the next heartbeat's answer
 }
 
