@@ -86,7 +86,7 @@ void choose_primary(Directory& directory, const std::string& cluster) {
   if (record.members(cluster).empty())
     throw Failure(kError,
                   go_quote(cluster) + " has no members; the clusters are " + join(record.clusters(), ", "));
-  record.primary = cluster;
+  directory.set_primary(cluster);
   const Changes changes = directory.update_settings();
   directory.save();
   print_line(

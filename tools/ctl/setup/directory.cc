@@ -20,6 +20,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr char kRecordFile[] = "ca/setup.json";
+constexpr char kPrimariesFile[] = "primary-history";
 constexpr char kLimits[] =
     "# Limits for callers, and quotas for prefixes: docs/operate/load.md. The member reloads this file.\n"
     "# [[limit]]\n# user = \"app\"\n# writes = 1000\n";
@@ -77,6 +78,15 @@ void Directory::create(Record record) const {
 void Directory::save() {
   authorities_.make_missing();
   write_files(path_, {{kRecordFile, format_record(record_)}});
+}
+
+// It is not in the record, because release 0.9.0 would drop the field when it saves that.
+void Directory::set_primary(const std::string& cluster) {
+  if (cluster == record_.primary) return;
+  std::string history = read_if_present(path_ / kPrimariesFile);
+  if (!history.empty() && !history.ends_with('\n')) history += '\n';
+  write_files(path_, {{kPrimariesFile, history + record_.primary + "\n"}});
+  record_.primary = cluster;
 }
 
 Files Directory::issue(Holder& holder, bool keeps_keys) {

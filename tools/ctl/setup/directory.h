@@ -39,6 +39,8 @@ class Directory {
   // Rewrites the hosts for Ansible. The operator's variables are written only if they are missing.
   // False: the operator has something else of that name, which is left alone.
   bool update_inventory() const;
+  // Also appends the former primary to a history, by which the playbooks recognize an older copy.
+  void set_primary(const std::string& cluster);
   // Also makes the CAs that the record has gained.
   void save();
 
