@@ -42,12 +42,27 @@
   vars_files: [vars.yml]
   module_defaults: *cluster
   tasks:
-    - name: Add the member
-      ansible.builtin.include_tasks: tasks/join.yml
-      when: quorate_steps.action == 'join'
-    - name: Restart the member
-      ansible.builtin.include_tasks: tasks/restart.yml
-      when: quorate_steps.action == 'restart'
+    - name: Take the member's turn
+      block:
+        - name: Check that no other run has taken the lock over
+          quorate_lock: {}
+          register: quorate_held
+          failed_when: false
+        - name: Yield to that run
+          ansible.builtin.fail:
+            msg: "{{ quorate_held.holder.who }} has taken over from this run. Repeat yours when that one has ended."
+          when: quorate_held.holder | default({}) | length > 0
+        - name: Add the member
+          ansible.builtin.include_tasks: tasks/join.yml
+          when: quorate_steps.action == 'join'
+        - name: Restart the member
+          ansible.builtin.include_tasks: tasks/restart.yml
+          when: quorate_steps.action == 'restart'
+      rescue:
+        - name: End the run
+          ansible.builtin.include_tasks: tasks/fail.yml
+          vars:
+            quorate_cause: "{{ ansible_failed_result.msg | default('A task has failed; see above.') }}"
 
 - name: Start the backup service, and report
   hosts: quorate

@@ -1,5 +1,6 @@
 ---
-# Replaces the data of the primary cluster with `quorate_snapshot`. See docs/operate/restore.md.
+# Replaces the data of the primary cluster with `quorate_snapshot`, or gives an unfinished restore up.
+# See docs/operate/playbooks.md.
 - name: Restore the cluster
   hosts: quorate
   gather_facts: false
@@ -16,17 +17,27 @@
     - name: Require a snapshot
       ansible.builtin.fail:
         msg: Name the snapshot on this machine, as in -e quorate_snapshot=backup.db
-      when: quorate_snapshot | default('') == ''
+      when: quorate_snapshot | default('') == '' and quorate_give_up | default('') == ''
     - name: Plan
       ansible.builtin.import_tasks: tasks/plan.yml
       vars:
         # Modules run in the playbook's directory, but the operator's path starts at the shell's.
         quorate_request:
-          snapshot: "{{ [lookup('ansible.builtin.env', 'PWD'), quorate_snapshot | expanduser] | path_join }}"
+          snapshot: >-
+            {{ [lookup('ansible.builtin.env', 'PWD'), quorate_snapshot | default('') | expanduser] | path_join }}
+          give_up: "{{ quorate_give_up | default('') }}"
           bump_revision: "{{ quorate_bump_revision | default('') }}"
 
+    - name: Record the folder
+      ansible.builtin.import_tasks: tasks/record.yml
+      when: not ansible_check_mode
+
+    - name: Give up the restore
+      ansible.builtin.include_tasks: tasks/give_up.yml
+      when: not ansible_check_mode and quorate_result.plan.given_up | length > 0
+
     - name: Restore
-      when: not ansible_check_mode and quorate_steps.action == 'start'
+      when: not ansible_check_mode and quorate_result.plan.restore | length > 0 and quorate_steps.action == 'start'
       block:
         - name: Deliver files
           ansible.builtin.include_tasks: tasks/files.yml

@@ -1,55 +1,32 @@
-"""Runs `quorate --check-config` with settings that are not installed yet, and returns its `error`, if any.
+"""Returns the `error` with which a member would refuse settings; see module_utils/quorate/check.py.
 
-`plugins` and `limits` are the texts of files that are not installed yet either. With `first_start`, it rehearses that
-start in empty directories beside the member's data. It changes nothing.
+With the `present` settings, it reports only what the change brings. Without an `environment` or `limits`, it checks
+only the `new_names`.
 """
 from __future__ import annotations
 
-import contextlib
-import json
-import os
-import subprocess
-import tempfile
-
 from ansible.module_utils.basic import AnsibleModule
-
-
-def reason_of(log: str) -> str:
-    """The last line of a failed start names the cause."""
-    last = (log.strip().splitlines() or ["it has printed no reason"])[-1]
-    with contextlib.suppress(ValueError, TypeError, KeyError):
-        return str(json.loads(last)["error"])
-    return last
+from ansible.module_utils.quorate.check import check_change, check_names, check_start
 
 
 def main() -> None:
     module = AnsibleModule({"environment": {"type": "dict", "default": {}},
+                            "new_names": {"type": "list", "elements": "str", "default": []},
+                            "present": {"type": "dict", "default": {}},
+                            "awaits_files": {"type": "bool", "default": False},
                             "first_start": {"type": "dict", "default": {}},
                             "plugins": {"default": ""},
                             "limits": {"default": ""},
-                            "plugins_file": {"required": True}})
-    plugins_file = module.params["plugins_file"]
-    # /tmp is often too small for a rehearsal.
-    environment = {"PATH": "/usr/local/bin:/usr/bin", "TMPDIR": "/var/tmp", **module.params["environment"],
-                   **module.params["first_start"], "ETCD_LOG_OUTPUTS": "stderr"}
-    if os.path.exists(plugins_file):
-        environment["QUORATE_PLUGINS"] = plugins_file
-    for name in ("ETCD_DATA_DIR", "ETCD_WAL_DIR"):
-        if module.params["first_start"] and environment.get(name):
-            environment[name] = os.path.join(environment[name], "rehearsal")
-
-    with contextlib.ExitStack() as stack:
-        for parameter, name in (("plugins", "QUORATE_PLUGINS"), ("limits", "QUORATE_LIMITS_FILE")):
-            if module.params[parameter]:
-                # Relative paths in plugins.toml start at its directory, which must also pass the loader's checks.
-                candidate = stack.enter_context(tempfile.NamedTemporaryFile(dir=os.path.dirname(plugins_file)))
-                candidate.write(module.params[parameter].encode())
-                candidate.flush()
-                environment[name] = candidate.name
-        ended = subprocess.run(["quorate", "--check-config"], env=environment, cwd="/", stdin=subprocess.DEVNULL,
-                               capture_output=True, text=True, errors="replace", check=False)
-    reason = reason_of(ended.stderr).replace(environment.get("QUORATE_PLUGINS", plugins_file), plugins_file)
-    module.exit_json(error=reason if ended.returncode != 0 else "")
+                            "plugins_file": {"default": ""}}, supports_check_mode=True)
+    given = module.params
+    error = check_names(given["new_names"])
+    if not error and given["present"]:
+        error = check_change(given["present"], given["environment"], given["plugins_file"], given["plugins"],
+                             given["awaits_files"])
+    elif not error and (given["environment"] or given["limits"]):
+        error = check_start(given["environment"], given["first_start"], given["plugins_file"], given["plugins"],
+                            given["limits"])
+    module.exit_json(error=error)
 
 
 if __name__ == "__main__":

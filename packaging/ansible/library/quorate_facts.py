@@ -11,12 +11,19 @@ from pathlib import Path
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.quorate.env_file import EnvFile
-from ansible.module_utils.quorate.machine import (DEFAULT_DATA_DIR, FIRST_START_FILE, LIMITS_RECORD, SNAPSHOT_FILE,
-                                                  Machine, digest, has_settings)
+from ansible.module_utils.quorate.machine import (DEFAULT_DATA_DIR, FIRST_START_FILE, FOLDER_RECORD, FOUNDING_FILE,
+                                                  LIMITS_RECORD, SNAPSHOT_FILE, Machine, digest, has_settings)
 
 
 def read(path: Path) -> bytes:
     return path.read_bytes() if path.is_file() else b""
+
+
+def identify() -> str:
+    """Cloned machines share a machine ID, and containers a boot ID. But neither share /etc within one boot."""
+    etc = os.stat("/etc")
+    return digest(read(Path("/proc/sys/kernel/random/boot_id")) + read(Path("/etc/machine-id"))
+                  + f"{etc.st_dev} {etc.st_ino}".encode())
 
 
 def inspect_program(module: AnsibleModule, machine: Machine) -> None:
@@ -45,6 +52,7 @@ def inspect_service(module: AnsibleModule, unit: str, machine: Machine) -> None:
     machine.unit_values = dict(word.partition("=")[::2] for word in shlex.split(shown.get("Environment", "")))
     machine.writable = [path.lstrip("-+") for path in shlex.split(shown.get("ReadWritePaths", ""))]
     machine.awaits_first_start = unit == "quorate" and os.path.exists(FIRST_START_FILE)
+    machine.is_founding = unit == "quorate" and os.path.exists(FOUNDING_FILE)
 
     for name, value in pairs:
         if name == "EnvironmentFiles" and value.split(" (")[0] not in (f"/etc/default/{unit}", FIRST_START_FILE):
@@ -65,7 +73,7 @@ def inspect_service(module: AnsibleModule, unit: str, machine: Machine) -> None:
 def inspect_folder(folder: Path, machine: Machine) -> None:
     for path in folder.glob("*"):
         machine.digests[path.name] = digest(read(path))
-        if path.suffix in (".crt", ".crl") or path.name == LIMITS_RECORD:
+        if path.suffix in (".crt", ".crl") or path.name in (LIMITS_RECORD, FOLDER_RECORD):
             machine.public_texts[path.name] = read(path).decode(errors="replace")
     machine.has_limits = has_settings(read(folder / "limits.toml"))
 
@@ -76,10 +84,13 @@ def inspect_data(machine: Machine) -> None:
     files = list(data.glob("member/**/*"))
     if values.get("ETCD_WAL_DIR"):
         files += Path(values["ETCD_WAL_DIR"]).glob("*.wal")
+        machine.old_members = [path.parent.name for path in Path(values["ETCD_WAL_DIR"]).glob("old-*/*.wal")]
     # A refused start leaves only folders and empty locks.
     machine.has_data = any(path.name != "lock" and not path.is_dir() for path in files)
     machine.has_snapshot = os.path.exists(SNAPSHOT_FILE)
     machine.old_data = [path.name for path in data.glob("old-*")]
+    machine.old_members = sorted({*machine.old_members,
+                                  *(path.parent.name.removesuffix(".part") for path in data.glob("old-*/member"))})
 
     prefix = Path(machine.program or "/").parent.parent
     candidates = [data / "plugins.toml", prefix / "etc/quorate/plugins.toml"]
@@ -102,7 +113,7 @@ def is_refused(module: AnsibleModule) -> bool:
 def main() -> None:
     module = AnsibleModule({"unit": {"required": True}, "folder": {"required": True}}, supports_check_mode=True)
     unit = module.params["unit"]
-    machine = Machine()
+    machine = Machine(identity=identify())
     inspect_program(module, machine)
     inspect_service(module, unit, machine)
     inspect_folder(Path(module.params["folder"]), machine)

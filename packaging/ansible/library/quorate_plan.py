@@ -6,23 +6,30 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.quorate.cluster import Cluster
-from ansible.module_utils.quorate.deploy import plan_deployment
+from ansible.module_utils.quorate.cluster import Cluster, Status
 from ansible.module_utils.quorate.host import Steps
 from ansible.module_utils.quorate.layout import Layout
 from ansible.module_utils.quorate.plan import Plan, Request
+from ansible.module_utils.quorate.planner import complete
 from ansible.module_utils.quorate.refusal import Refusal
-from ansible.module_utils.quorate.restore import plan_restore
 
 
 def make_plan(parameters: dict[str, Any], is_check: bool) -> dict[str, Any]:
     layout = Layout(parameters["folder"], parameters["layout"])
-    with ThreadPoolExecutor() as pool:
-        statuses = pool.map(lambda name: Cluster(layout, name, parameters["program"]).status(), layout.clusters)
-    request = Request(**{name: str(value) for name, value in parameters["request"].items()})
     inputs = {one["host"]: one for one in parameters["inputs"]}
+
+    def survey(cluster: str) -> Status:
+        # A machine may run another member than the inventory says.
+        facts = {member: inputs.get(member.host, {}).get("facts") or {} for member in layout.members_of(cluster)}
+        running = [member for member, found in facts.items() if found.get("state") == "active"
+                   and found["effective"].get("ETCD_NAME") == member.name
+                   and found["effective"].get("ETCD_INITIAL_CLUSTER_TOKEN") in (None, layout.token_of(cluster))]
+        return Cluster(layout, cluster, parameters["program"]).survey(running)
+    with ThreadPoolExecutor() as pool:
+        statuses = pool.map(survey, layout.clusters)
+    request = Request(**{name: str(value) for name, value in parameters["request"].items()})
     plan = Plan(layout, inputs, dict(zip(layout.clusters, statuses)), request)
-    (plan_restore if request.snapshot else plan_deployment)(plan)
+    complete(plan)
     if not is_check:
         for name, entry in plan.journal_entries().items():
             layout.journal.write(name, entry)
@@ -30,7 +37,8 @@ def make_plan(parameters: dict[str, Any], is_check: bool) -> dict[str, Any]:
     steps = {service.host: plan.hosts[service].steps if service in plan.hosts else Steps(service.name, service.cluster)
              for service in layout.services}
     return {"refusals": plan.refusals, "failures": plan.failures, "turns": plan.turns, "clusters": plan.clusters,
-            "notes": plan.notes, "seeds": plan.seeds, "restore": plan.restore,
+            "notes": plan.notes, "seeds": plan.seeds, "restore": plan.restore, "given_up": plan.given_up,
+            "errors": {name: list(status.errors) for name, status in plan.statuses.items()},
             "steps": {host: dataclasses.asdict(one) for host, one in steps.items()},
             "started": [host for host, one in steps.items() if one.action in ("start", "join", "restart")],
             "delivers": any(one.trust or one.files or one.retire for one in steps.values())}

@@ -31,6 +31,7 @@
       register: quorate_log
       changed_when: false
     - name: Stop at a backup service that has ended
-      ansible.builtin.fail:
-        msg: >-
+      ansible.builtin.include_tasks: fail.yml
+      vars:
+        quorate_cause: >-
           The backup service has ended. Correct the cause, and repeat the run. Its log has: {{ quorate_log.stdout }}

@@ -1,5 +1,8 @@
 ---
 # What running services take without a restart. module_utils/quorate/certificates.py explains the order.
+- name: Record the folder
+  ansible.builtin.import_tasks: record.yml
+
 - name: End the founding
   ansible.builtin.include_tasks: end_founding.yml
   when: quorate_steps.ends_founding

@@ -9,8 +9,10 @@
   when: quorate_steps.limits | length > 0
 
 - name: Stop at invalid limits
-  ansible.builtin.fail:
-    msg: "{{ quorate_steps.limits }} was not delivered: {{ quorate_checked.error }}. Correct it, and repeat the run."
+  ansible.builtin.include_tasks: fail.yml
+  vars:
+    quorate_cause: >-
+      {{ quorate_steps.limits }} was not delivered: {{ quorate_checked.error }}. Correct it, and repeat the run.
   when: quorate_checked.error | default('') | length > 0
 
 - name: Install limits.toml

@@ -31,6 +31,12 @@
   ansible.builtin.include_tasks: directories.yml
   when: quorate_steps.directories | length > 0
 
+- name: Create the folder for the snapshot
+  ansible.builtin.command:
+    argv: [install, --directory, --mode=755, "{{ quorate_first_start_files.snapshot | dirname }}"]
+    creates: "{{ quorate_first_start_files.snapshot | dirname }}"
+  when: quorate_steps.snapshot | length > 0
+
 # The service cannot see home directories or /tmp.
 - name: Copy the snapshot
   ansible.builtin.copy:
@@ -44,6 +50,7 @@
 - name: Check the new settings
   quorate_check:
     environment: "{{ quorate_steps.environment }}"
+    new_names: "{{ quorate_steps.new_names }}"
     first_start: "{{ quorate_steps.first_start }}"
     plugins: "{{ quorate_steps.plugins }}"
     plugins_file: "{{ quorate_steps.plugins_file }}"
@@ -52,8 +59,9 @@
   no_log: true
 
 - name: Stop at what the member would refuse
-  ansible.builtin.fail:
-    msg: >-
+  ansible.builtin.include_tasks: fail.yml
+  vars:
+    quorate_cause: >-
       {{ quorate_steps.name }} would not start: {{ quorate_checked.error }}.
       Its settings and data are unchanged. Correct that, and repeat the run.
   when: quorate_checked.error | default('') | length > 0

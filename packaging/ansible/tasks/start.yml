@@ -31,41 +31,34 @@
     label: "{{ item.path }}"
   when: quorate_steps.first_start | length > 0
 
+- name: Create the folder for the founder's mark
+  ansible.builtin.file:
+    path: "{{ quorate_first_start_files.founding | dirname }}"
+    state: directory
+    mode: "0755"
+  when: quorate_steps.founds
+
+# After a reboot, this file alone shows that the founder has never served. It then keeps the founder from starting
+# without the variables above, until a repeated run brings them again.
+- name: Mark the founder until it has served
+  ansible.builtin.copy:
+    dest: "{{ quorate_first_start_files.founding }}"
+    content: |
+      # This member has never served. Repeat deploy.yml with -e quorate_create to start it.
+      [Unit]
+      ConditionPathExists=|{{ quorate_first_start_files.environment }}
+      ConditionPathExists=|!{{ quorate_first_start_files.founding }}
+      [Service]
+      ExecStartPost=+rm -f {{ quorate_first_start_files.founding }}
+      ExecStartPost=+sync {{ quorate_first_start_files.founding | dirname }}
+    mode: "0644"
+  when: quorate_steps.founds
+
 - name: Install the settings
   ansible.builtin.import_tasks: update.yml
 
-# Members that start together wait for each other, so none may block the others' tasks yet.
-- name: Start the member
-  ansible.builtin.systemd:
-    name: quorate
-    state: "{{ 'restarted' if quorate_steps.needs_restart else 'started' }}"
-    no_block: "{{ quorate_steps.action != 'restart' }}"
-  failed_when: false
-
-- name: Wait for the member
-  when: quorate_steps.awaits_start
-  block:
-    # A member notifies systemd once it can serve a linearizable read.
-    - name: Wait until the member serves # noqa: command-instead-of-module
-      ansible.builtin.command:
-        argv: [timeout, "{{ quorate_seconds }}", systemctl, start, quorate]
-      register: quorate_awaited
-      # systemd tries again after a second, which helps a member that has started before the others.
-      until: quorate_awaited.rc in [0, 124]
-      retries: 5
-      delay: 1
-      changed_when: false
-  rescue:
-    - name: Read the member's log
-      ansible.builtin.command: journalctl --unit=quorate --identifier=quorate --lines=100 --output=cat --quiet
-      register: quorate_log
-      changed_when: false
-    - name: Stop at a member that does not serve
-      ansible.builtin.fail:
-        msg: >-
-          {{ quorate_steps.name }} does not serve. Its log has:
-          {{ (quorate_log.stdout_lines | select('search', 'fatal') | list or quorate_log.stdout_lines)[-1:] | join }}
-          Correct the cause, and repeat the run. If the member is still restoring or catching up, raise quorate_timeout.
+- name: Serve
+  ansible.builtin.import_tasks: serve.yml
 
 - name: Clean up after the first start
   ansible.builtin.include_tasks: clean_up.yml

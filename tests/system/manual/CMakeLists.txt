@@ -13,8 +13,10 @@ foreach(clock late_clock hasty_clock)
 endforeach()
 add_dependencies(test_manual auth-freeze late_clock hasty_clock auth-file auth-planted storage-faulty quorate-bench)
 # Debian's Python has the library cryptography, which comes with ansible-core.
-quorate_add_test_job(manual.playbook_plan 300 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/playbook_plan_test.py
-  ${PROJECT_BINARY_DIR})
+foreach(name playbook_plan playbook_slips playbook_variables)
+  quorate_add_test_job(manual.${name} 300 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py
+    ${PROJECT_BINARY_DIR})
+endforeach()
 foreach(name slips safeguards setup vendor spiffe paper steps)
   quorate_add_test_job(manual.${name} 600 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${PROJECT_BINARY_DIR})
 endforeach()

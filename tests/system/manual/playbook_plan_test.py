@@ -5,25 +5,18 @@ scripts/soak.d/49-playbooks runs the playbooks themselves.
 usage: playbook_plan_test.py BUILD_FOLDER [TEST...]
 """
 import dataclasses
-import json
 import subprocess
-import sys
-import tempfile
 import unittest
-from pathlib import Path
 
-PLAYBOOKS = Path(__file__).resolve().parents[3] / "packaging/ansible"
-sys.path.append(str(PLAYBOOKS / "module_utils"))
-from quorate.cluster import Status  # noqa: E402
-from quorate.deploy import plan_deployment  # noqa: E402
-from quorate.env_file import EnvFile, format_lines  # noqa: E402
-from quorate.layout import Layout  # noqa: E402
-from quorate.machine import Machine, digest  # noqa: E402
-from quorate.plan import Plan, Request  # noqa: E402
-from quorate.refusal import Refusal  # noqa: E402
-from quorate.restore import plan_restore  # noqa: E402
+from playbook_cases import BUILD, Case  # it makes the following importable
 
-BUILD = Path(sys.argv.pop(1)).resolve()
+from ansible.module_utils.quorate.cluster import Status
+from ansible.module_utils.quorate.deploy import plan_deployment
+from ansible.module_utils.quorate.env_file import EnvFile, format_lines
+from ansible.module_utils.quorate.machine import Machine, digest
+from ansible.module_utils.quorate.plan import Plan, Request
+from ansible.module_utils.quorate.refusal import Refusal
+from ansible.module_utils.quorate.restore import plan_restore
 
 
 class EnvironmentFiles(unittest.TestCase):
@@ -44,36 +37,7 @@ class EnvironmentFiles(unittest.TestCase):
         self.assertEqual(EnvFile(text).with_block(EnvFile(text).block, []), text)
 
 
-class Plans(unittest.TestCase):
-    """It begins with a cluster of three that was installed by hand, and is led by n1."""
-
-    def setUp(self):
-        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory())) / "cluster"
-        self.setup("n1=h1", "n2=h2", "n3=h3")
-        self.variables = {"package": "", "settings": {}, "host_settings": {}, "plugins": ""}
-        self.machines = {name: self.installed(name) for name in ("n1", "n2", "n3")}
-        self.statuses = {"main": self.healthy("main")}
-
-    def setup(self, *words):
-        subprocess.run([BUILD / "bin/quoratectl", "setup", f"--dir={self.folder}", *words], check=True,
-                       stdout=subprocess.DEVNULL)
-        inventory = json.loads((self.folder / "inventory/hosts.yml").read_text().split("\n", 1)[1])
-        self.layout = Layout(str(self.folder), inventory["quorate"]["vars"]["quorate_layout"])
-
-    def installed(self, name, more_lines=""):
-        files = {path.name: path.read_bytes() for path in (self.folder / "members" / name).iterdir()}
-        values = EnvFile(files.pop("quorate.env").decode() + more_lines).effective
-        unit = {"ETCD_DATA_DIR": "/var/lib/quorate"}
-        return Machine(version="0.8.0", package_kind="deb", has_group=True, state="active", is_enabled=True,
-                       unit_values=unit, running_values={**unit, **values}, own_values=values, effective=dict(values),
-                       digests={file: digest(content) for file, content in files.items()}, has_data=True,
-                       public_texts={file: content.decode() for file, content in files.items() if ".cr" in file})
-
-    def healthy(self, cluster, role=""):
-        return Status([{"id": one.name, "name": one.name, "state": "up", "role": "follower" if i else "leader",
-                        "peerURLs": [one.peer_url], "clientURLs": [one.client_url]}
-                       for i, one in enumerate(self.layout.members_of(cluster))], standby_role=role)
-
+class Plans(Case):
     def plan(self, planner=plan_deployment, **request):
         inputs = {name: {**self.variables, "facts": dataclasses.asdict(machine)}
                   for name, machine in self.machines.items()}

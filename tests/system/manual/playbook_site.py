@@ -17,8 +17,9 @@ RUN_SECONDS = 600
 SSHD = "[Service]\nExecStart=/usr/sbin/sshd -D -e\nRuntimeDirectory=sshd\n[Install]\nWantedBy=multi-user.target\n"
 # With its own dpkg database, which lists the packages of the host's /usr.
 PREPARE = """mkdir -p /var/lib/dpkg/{info,updates,triggers} /var/lib/apt/lists/partial /var/cache/apt/archives/partial \
-    /var/backups /var/log /etc/apt/apt.conf.d /etc/apt/preferences.d /usr/local/{bin,etc,lib,share}
-  chmod 1777 /tmp /var/tmp; chmod 600 /etc/ssh/host_key; ln -s ../usr/lib/os-release /etc/os-release
+    /var/log /home/admin /etc/apt/apt.conf.d /etc/apt/preferences.d /usr/local/{bin,etc,lib,share}
+  chown admin /home/admin; chmod 440 /etc/sudoers; chmod 1777 /tmp /var/tmp; chmod 600 /etc/ssh/host_key
+  ln -s ../usr/lib/os-release /etc/os-release
   echo 1 >/var/lib/dpkg/info/format; mv /etc/dpkg-status /var/lib/dpkg/status; systemctl -q enable --now sshd"""
 
 
@@ -27,14 +28,21 @@ class Site:
         self.network, self.packages = network, packages
         self.layer = network.new_layer()
         shutil.copytree(packages / "sshd/usr", self.layer, dirs_exist_ok=True)
+        shutil.copytree(packages / "sudo/usr", self.layer, symlinks=True, dirs_exist_ok=True)
         key = self.layer / "key"
         run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key)
         public = key.with_suffix(".pub").read_text()
         self.etc = {
-            "passwd": ETC["passwd"] + "sshd:x:100:65534::/run/sshd:/bin/false\n", "shadow": "root:*:1::::::\n",
-            "group": ETC["group"] + "nogroup:x:65534:\n", "login.defs": "",
+            "passwd": ETC["passwd"] + "sshd:x:100:65534::/run/sshd:/bin/false\n"
+                                      "admin:x:1000:1000::/home/admin:/bin/sh\n",
+            "shadow": "root:*:1::::::\nadmin:*:1::::::\n",
+            "group": ETC["group"] + "nogroup:x:65534:\nadmin:x:1000:\n", "login.defs": "",
+            "sudoers": "Defaults !fqdn, secure_path=/usr/local/bin:/usr/sbin:/usr/bin\n"
+                       "admin ALL=(ALL) NOPASSWD: ALL\n",
+            "pam.d/sudo": "".join(f"{kind} required pam_permit.so\n" for kind in ("auth", "account", "session")),
             "dpkg-status": run("dpkg-query", "--status"), "systemd/system/sshd.service": SSHD,
-            "ssh/host_key": key.read_text(), "ssh/authorized_keys": public, "ssh/ssh_known_hosts": f"10.0.* {public}",
+            "ssh/host_key": key.read_text(), "ssh/authorized_keys": public,
+            "ssh/ssh_known_hosts": f"10.0.*,db* {public}",
             "ssh/ssh_config": "IdentityFile /etc/ssh/host_key\n"
                               "KexAlgorithms curve25519-sha256\nCiphers aes128-gcm@openssh.com\n",
             "ssh/sshd_config": "HostKey /etc/ssh/host_key\nAuthorizedKeysFile /etc/ssh/authorized_keys\n"
@@ -42,19 +50,28 @@ class Site:
             "ansible/ansible.cfg": "[defaults]\ninterpreter_python = /usr/bin/python3\ntimeout = 3\n"
                                    "display_skipped_hosts = false\n"}
         self.machines = {}  # by address
-        self.desk = self.add_machine("10.0.0.100")
-        for folder in ("old", "new", "ansible"):
-            shutil.copytree(packages / folder, self.desk.home / folder, copy_function=shutil.copy)
-        self.desk.sh("dpkg --install new/*.deb")
+        self.desk = self.add_desk("10.0.0.100")
         self.files = self.desk.home / "quorate-cluster"
         choice = os.environ.get("QUORATE_ANSIBLE")
         self.versions = itertools.cycle([choice] if choice else ["debian", "newest"])
         self.writer = None
+        self.log = network.folder / "run.log"  # of play_until()
 
     def add_machine(self, address):
         self.machines[address] = Machine(self.network, address, self.layer, self.etc)
         self.machines[address].sh(PREPARE)
         return self.machines[address]
+
+    def add_desk(self, address):
+        """An operator's machine."""
+        desk = self.add_machine(address)
+        for folder in ("old", "new", "ansible"):
+            shutil.copytree(self.packages / folder, desk.home / folder, copy_function=shutil.copy)
+        desk.sh("dpkg --install new/*.deb")
+        if playbooks := os.environ.get("QUORATE_PLAYBOOKS"):
+            shutil.copytree(playbooks, desk.home / "playbooks")
+            desk.sh("rm -r /usr/share/quorate/ansible; mv playbooks /usr/share/quorate/ansible")
+        return desk
 
     def at(self, *endings):
         """The machines at 10.0.ENDING."""
@@ -79,11 +96,11 @@ class Site:
         newest = "export PYTHONPATH=~/ansible PATH=~/ansible/bin:$PATH\n"
         return (newest if next(self.versions) == "newest" else "") + command
 
-    def play(self, command=None):
+    def play(self, command=None, desk=None):
         """Returns the output, in which no secret may appear."""
         command = command or DEPLOY
         try:
-            return self._check_secrecy(self.desk.sh(self._script(command), RUN_SECONDS))
+            return self._check_secrecy((desk or self.desk).sh(self._script(command), RUN_SECONDS))
         except Failed as failure:
             self._check_secrecy(str(failure))
             raise
@@ -94,22 +111,27 @@ class Site:
         assert not [text for text in ("PRIVATE KEY", "hush-hush", *secrets) if text in output], output
         return output
 
-    def fails(self, pattern, command=None):
+    def fails(self, pattern, command=None, desk=None):
         try:
-            output = self.play(command)
+            output = self.play(command, desk)
         except Failed as failure:
             assert re.search(pattern, str(failure), re.S), failure
             return str(failure)
         raise AssertionError(f"expected {pattern!r} of\n{output}")
 
-    def interrupt(self, condition, command=None):
-        """Kills the run as soon as the condition holds."""
+    def play_until(self, condition, command=None):
+        """Returns the run's process as soon as the condition holds."""
         script = self._script(command or DEPLOY)
-        with open(self.network.folder / "interrupted.log", "w+") as log:
+        with open(self.log, "w+") as log:
             process = subprocess.Popen(self.desk.command(script), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
             wait_for(lambda: condition() or process.poll() is not None, "the moment to interrupt", RUN_SECONDS)
             log.seek(0)
             assert process.poll() is None, log.read()
+        return process
+
+    def interrupt(self, condition, command=None):
+        """Kills the run as soon as the condition holds."""
+        process = self.play_until(condition, command)
         self.desk.sh("pkill -KILL -f 'bin/[a]nsible-playbook|[A]nsiballZ'")
         process.wait()
 

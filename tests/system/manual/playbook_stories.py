@@ -384,13 +384,13 @@ class ByHand(Story):
 STORIES = {"first-years": FirstYears, "by-hand": ByHand}
 
 
-def main():
+def main(stories):
     packages, folder, cgroup = (Path(word).resolve() for word in sys.argv[2:])
     network = Network(folder, cgroup)
     site = Site(network, packages)
     try:
-        for name in sys.argv[1].split() or STORIES:
-            story = STORIES[name](site)
+        for name in sys.argv[1].split() or stories:
+            story = stories[name](site)
             for step in story.STEPS:
                 print(time.strftime("%T"), name, step, flush=True)
                 getattr(story, step)()
@@ -407,4 +407,4 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    main(STORIES)

@@ -77,7 +77,10 @@ def read_authorities(folder: Path) -> set[Any]:
 class Comparison:
     """Of one service. Unless it `is_installed`, the machine's files are not this service's, and count for nothing."""
 
-    def __init__(self, folder: dict[str, bytes], machine: Machine, is_installed: bool, authorities: set[Any]) -> None:
+    def __init__(self, folder: dict[str, bytes], machine: Machine, is_installed: bool, authorities: set[Any],
+                 known_serials: set[int] | None) -> None:
+        """With `known_serials`, the revocation of any other certificate may be dropped."""
+        self._known_serials = known_serials
         self._folder, self._machine, self._authorities = folder, machine, authorities
         self._wanted = {name: content.decode(errors="replace") for name, content in folder.items()
                         if name.endswith((".crt", ".crl"))}
@@ -104,7 +107,8 @@ class Comparison:
         raise Refusal(f"{name} in its folder has no certificate. Restore it from a copy, or renew it with `setup`.")
 
     def _compare_revocations(self) -> None:
-        if _revoked(self._present.get(_REVOCATIONS, "")) - _revoked(self._wanted[_REVOCATIONS]):
+        dropped = _revoked(self._present.get(_REVOCATIONS, "")) - _revoked(self._wanted[_REVOCATIONS])
+        if any(self._known_serials is None or serial in self._known_serials for _, serial in dropped):
             raise Refusal(f"Its {_REVOCATIONS} revokes a certificate that the new list does not. {_IS_STALE}")
         if self._differs(_REVOCATIONS):
             self._delivery.renewals.append(_REVOCATIONS)

@@ -3,10 +3,12 @@ from __future__ import annotations
 
 import json
 import os
+import socket
 import subprocess
 import time
 from dataclasses import dataclass, field
 from typing import Any, Callable
+from urllib.parse import urlsplit
 
 from .layout import Layout, Service
 from .refusal import Refusal
@@ -27,6 +29,26 @@ class Status:
     findings: list[dict[str, Any]] = field(default_factory=list)
     standby_role: str = ""
     error: str = ""
+    # Why no connection can be opened to a member whose service runs, by name
+    closed: dict[str, str] = field(default_factory=dict)
+    is_closed: bool = False  # that holds for all such members, so nothing is known of the cluster
+
+    @property
+    def lacks_leader(self) -> bool:
+        """A member has said so. Silence proves nothing."""
+        return any(finding["kind"] == "no-leader" and not finding["member"] for finding in self.findings)
+
+    @property
+    def complaints(self) -> str:
+        return " ".join(filter(None, [self.error, *(finding["message"] for finding in self.findings)]))
+
+    @property
+    def errors(self) -> dict[str, str]:
+        """Their messages, each by a key that outlasts a restore. NOSPACE is left out: the operator disarms it."""
+        names = {listed["id"]: listed["name"] for listed in self.members}
+        return {f"{finding['kind']} {names.get(finding['member']) or ''}": finding["message"]
+                for finding in self.findings if finding["severity"] == "error"
+                and not (finding["kind"] == "alarm" and "alarm NOSPACE" in finding["message"])}
 
     @property
     def has_quorum(self) -> bool:
@@ -58,6 +80,16 @@ class Status:
             return finding["kind"] in _FORBID_RESTARTS or (
                 finding["kind"] in _FORBID_OTHER_RESTARTS and finding["member"] not in spared)
         return [finding["message"] for finding in self.findings if forbids(finding)]
+
+
+def connection_error(url: str) -> str:
+    """Empty also if the member hangs or would refuse the handshake."""
+    address = urlsplit(url)
+    try:
+        socket.create_connection((address.hostname, address.port or 0), timeout=5).close()
+    except OSError as error:
+        return f"{url}: {error.strerror or error}"
+    return ""
 
 
 def wait_for(obstacles: Callable[[], list[str]], seconds: float) -> list[str]:
@@ -103,6 +135,14 @@ class Cluster:
             return Status(error=ended.stderr.strip())
         output = json.loads(ended.stdout)
         return Status(output["members"], output["findings"], output.get("standby", {}).get("role", ""))
+
+    def survey(self, running: list[Service]) -> Status:
+        """The status, and for the `running` members that are not up, whether their ports are closed to us."""
+        status = self.status()
+        status.closed = {member.name: error for member in running
+                         if not status.is_up(member.name) and (error := connection_error(member.client_url))}
+        status.is_closed = not status.members and 0 < len(running) == len(status.closed)
+        return status
 
     def users(self) -> list[str]:
         return list(json.loads(self.run("user", "list", "-w", "json")).get("users", []))

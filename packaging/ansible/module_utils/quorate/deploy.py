@@ -14,7 +14,9 @@ _NEW_START = "Revoke that standby's members, and add them as a standby with a ne
 def plan_deployment(plan: Plan) -> None:
     layout, request = plan.layout, plan.request
     if unfinished := layout.journal.read("restore"):
-        plan.refusals.append(f"The restore of {unfinished['snapshot']} is unfinished. Repeat restore.yml first.")
+        plan.refusals.append(f"The restore of {unfinished['snapshot']} is unfinished. To complete it, repeat "
+                             "restore.yml, which undoes any writes to the data from before it. To return to that data, "
+                             f"run restore.yml with -e quorate_give_up={unfinished['cluster']}")
     if request.create and request.create not in layout.clusters:
         plan.refusals.append(f"quorate_create must name one of the clusters: {', '.join(layout.clusters)}.")
     if request.replace and request.replace not in [one.name for one in layout.members
@@ -81,6 +83,8 @@ def _plan_backup(plan: Plan, host: Host) -> None:
             host.steps.package = ""
     if not host.is_installed and plan.layout.primary not in plan.clusters:
         return
+    if host.machine.state == "active" and plan.statuses.get(plan.layout.primary, Status()).is_closed:
+        return
     if host.machine.state != "active" or host.steps.needs_restart:
         _start(host)
     else:
@@ -121,7 +125,8 @@ class ClusterPlanner:
         """Whether it may ever have served. Its founders must then never start empty again."""
         source = self._layout.sources.get(self._name)
         return (self._layout.journal.read(f"cluster-{self._name}") is not None
-                or any(host.has_own_data and not host.machine.awaits_first_start for host in self._hosts)
+                or any(host.has_own_data and not (host.machine.awaits_first_start or host.machine.is_founding)
+                       for host in self._hosts)
                 or self._name in self._layout.sources_of(self._layout.primary)
                 # A new standby's addresses may still belong to another cluster.
                 or (source is None and self._status.has_quorum)
@@ -139,7 +144,7 @@ class ClusterPlanner:
             if self._layout.sources.get(name) == self._name and role not in ("", "primary"):
                 self._plan.notes.append(f"The standby {name} still follows {self._name}. {_NEW_START}")
         for host in self._hosts:
-            if host.is_installed and (host.machine.is_enabled or host.machine.state not in ("inactive", "failed")):
+            if host.is_installed and (host.machine.is_enabled or host.machine.is_running):
                 host.steps.action = "retire"
                 host.steps.words.append("stop and disable the service, because a standby has taken over")
 
@@ -172,9 +177,11 @@ class ClusterPlanner:
             self._move_other_data_aside(host)
             _start(host)
             if not host.has_own_data:
-                host.steps.first_start, host.steps.snapshot = first_start, snapshot
+                host.steps.first_start, host.steps.snapshot, host.steps.founds = first_start, snapshot, True
                 host.steps.stops_first = host.machine.running_values is not None or host.steps.stops_first
                 host.steps.words.append(f"found the cluster {self._name}")
+            elif not host.machine.awaits_first_start:
+                host.steps.first_start = {STATE: "new"}  # a reboot has interrupted its first start
         plan.clusters.append(self._name)
         if later := [member for member in self._members if not member.is_founder]:
             plan.failures.append(f"Repeat the run to add {names_of(later)}, which did not found the cluster.")
@@ -194,6 +201,10 @@ class ClusterPlanner:
                 host.steps.words.append(f"set {STATE}=existing")
             host.steps.has_leftovers = host.machine.state == "active" and (host.machine.awaits_first_start
                                                                            or host.machine.has_snapshot)
+            # The others have founded the cluster without it.
+            host.steps.has_leftovers |= host.machine.is_founding and not host.machine.awaits_first_start
+            if self._status.is_closed and plan.request.replace == host.service.name:
+                continue
             if self._plan_join(host):
                 joining.append(host)
             elif not host.has_own_data or host.machine.is_refused:
@@ -204,13 +215,15 @@ class ClusterPlanner:
                 _start(host)
             else:
                 running.append(host)
+        will_serve = 2 * (len(self._hosts) - len(lost) - len(joining)) > len(self._members) or self._status.has_quorum
+        for host in self._hosts:
+            host.steps.awaits_start = will_serve
+        if self._status.is_closed:
+            return plan.failures.append(plan.why_closed(self._name))
         if lost:
             self._explain_loss(lost)
-        if 2 * (len(self._hosts) - len(lost) - len(joining)) > len(self._members) or self._status.has_quorum:
+        if will_serve:
             plan.clusters.append(self._name)
-        else:
-            for host in self._hosts:
-                host.steps.awaits_start = False
         plan.turns += [host.service.host for host in joining]
         self._plan_restarts(running, self._absent + lost)
 
@@ -220,8 +233,7 @@ class ClusterPlanner:
         is_replaced = plan.request.replace == member.name
         if not self._status.has_quorum:
             if is_replaced:
-                plan.refusals.append(f"{self._name} has no quorum, so no member can be replaced. Start the others with "
-                                     f"deploy.yml. If a majority is lost for good, see {_RECOVERY}.")
+                self._explain_no_replacement()
             return False
         begun = self._layout.journal.read(f"join-{member.name}")
         listed, namesake = self._status.at_url_of(member), self._status.named(member.name)
@@ -233,6 +245,11 @@ class ClusterPlanner:
             obstacles = " ".join(self._status.obstacles_to_restart(member.name))
             plan.refusals.append(f"{member.name} is up, so it is not replaced. " + (
                 f"Do not stop it now: {obstacles}" if obstacles else "To replace it anyway, stop it first."))
+            return False
+        if is_replaced and is_voter and host.has_own_data and member.name in self._status.closed:
+            plan.failures.append(f"{member.name} runs, and may be healthy, so it is not replaced. No connection to it "
+                                 f"can be opened from here ({self._status.closed[member.name]}). Open that port to "
+                                 "this machine, or stop the member.")
             return False
         if is_replaced and not is_up:
             plan.require_consent(member.name, f"{member.name} would be removed from the cluster, and any data on its "
@@ -255,6 +272,16 @@ class ClusterPlanner:
             steps.environment[MEMBER_LIST] = steps.block[MEMBER_LIST] = self._layout.initial_cluster(self._name)
             steps.writes_settings = True
         return True
+
+    def _explain_no_replacement(self) -> None:
+        down = [host for host in self._hosts if not (host.has_own_data and host.machine.is_running)]
+        if self._status.lacks_leader or 2 * len(down) >= len(self._members):
+            self._plan.refusals.append(f"{self._name} has no quorum, so no member can be replaced. Start the others "
+                                       f"with deploy.yml. If a majority is lost for good, see {_RECOVERY}.")
+        else:
+            self._plan.refusals.append(f"Cannot confirm that {self._name} has a quorum, so no member is replaced. "
+                                       f"{self._status.complaints} Make `quoratectl status` work from here; deploy.yml "
+                                       "starts members, and delivers renewed certificates.")
 
     def _explain_stranger(self, member: Service) -> None:
         if self._status.named(member.name):

@@ -45,6 +45,8 @@ class Steps:
     limits_record: str = ""  # the new text of LIMITS_RECORD
     ends_founding: bool = False  # ETCD_INITIAL_CLUSTER_STATE becomes "existing"
     has_leftovers: bool = False  # of a first start
+    folder_record: str = ""  # the new text of FOLDER_RECORD
+    early_check: dict[str, Any] = field(default_factory=dict)  # the arguments of quorate_check, before any change
 
     package: str = ""
     package_kind: str = ""
@@ -56,9 +58,12 @@ class Steps:
     block: dict[str, str] = field(default_factory=dict)
     absorbed: list[str] = field(default_factory=list)
     environment: dict[str, str] = field(default_factory=dict)
+    new_names: list[str] = field(default_factory=list)  # of the operator's settings that no member has yet
 
     stops_first: bool = False
     aside: str = ""  # the name of the folder for its old data
+    put_back: str = ""  # the name of the folder whose data returns
+    founds: bool = False  # it gets FOUNDING_FILE
     snapshot: str = ""  # on the control machine
     first_start: dict[str, str] = field(default_factory=dict)
     needs_restart: bool = False
@@ -67,11 +72,12 @@ class Steps:
 
 class Host:
     def __init__(self, layout: Layout, service: Service, inputs: dict[str, Any]) -> None:
-        """`inputs` has the machine's `facts`, and the operator's `package`, `settings` and `plugins`."""
+        """`inputs` has the machine's `facts`, and the operator's `package`, `settings`, `plugins` and `doubts`."""
         self.service, self.machine = service, Machine(**inputs["facts"])
         self.steps = Steps(service.name, service.cluster)
         self.reasons_to_restart: list[str] = []
         self.is_downgrade = False
+        self.variable_names: list[str] = []  # of the operator's settings
         self._layout, self._inputs = layout, inputs
         self._folder = layout.read_folder(service)
         text = self._folder.pop(f"{service.unit}.env", b"").decode("utf-8-sig", errors="replace")
@@ -91,8 +97,8 @@ class Host:
         present = self.machine.digests.get(BACKUP_KEY)
         return BACKUP_KEY in self._folder and present not in (None, digest(self._folder[BACKUP_KEY]))
 
-    def compare_certificates(self, authorities: set[Any]) -> Delivery:
-        return Comparison(self._folder, self.machine, self.is_installed, authorities).plan()
+    def compare_certificates(self, authorities: set[Any], known_serials: set[int] | None) -> Delivery:
+        return Comparison(self._folder, self.machine, self.is_installed, authorities, known_serials).plan()
 
     def plan_files(self, delivery: Delivery, may_reissue: bool, may_retire: bool) -> None:
         def bundles(texts: dict[str, str]) -> list[dict[str, str]]:
@@ -156,6 +162,9 @@ class Host:
         decided = {**decided, settings.PLUGINS_DIGEST: digest(plugins.encode()) if plugins else None}
         merged = settings.merge(self.from_setup, variables, decided, machine,
                                 self.is_installed and not machine.has_block, file)
+        self.variable_names = [name for name, value in variables.items() if value is not None]
+        given = [*self.variable_names, *(name for name in decided if name != settings.PLUGINS_DIGEST or plugins)]
+        self._weigh_doubts(merged.resets(machine, given) if self.is_installed else [])
         steps.block, steps.absorbed, steps.environment = merged.block, merged.absorbed, merged.environment
         steps.writes_settings = merged.differ_from_file(machine)
         self.reasons_to_restart += merged.changes(machine) if self.is_installed else []
@@ -163,6 +172,31 @@ class Host:
             self._plan_directories()
             self._plan_plugins(plugins)
         steps.needs_restart = bool(self.reasons_to_restart) or not self.is_installed
+
+    def _weigh_doubts(self, resets: list[str]) -> None:
+        """See action_plugins/quorate_variables.py."""
+        for doubt in self._inputs.get("doubts", []):
+            if lost := [name for name in resets if doubt["names"] is None or name in doubt["names"]]:
+                names = ", ".join(lost).replace(settings.PLUGINS_DIGEST, "quorate_plugins")
+                raise Refusal(f"It would lose its setting of {names}. {doubt['reason']}")
+
+    def plan_early_check(self, names_in_use: set[str]) -> None:
+        """Call it last. What cannot be judged yet is left to the check in the member's turn."""
+        steps, machine = self.steps, self.machine
+        if not self.service.cluster or steps.action not in ("start", "join", "restart"):
+            return
+        steps.new_names = [name for name in self.variable_names if name not in names_in_use]
+        if steps.package:
+            steps.words.append("check the settings once the package is installed")
+            return
+        if steps.new_names:
+            steps.early_check = {"new_names": steps.new_names}
+        # A new setting may name a file that this run brings.
+        has_files = all(file["name"] in machine.digests for file in steps.files)
+        if self.is_installed and self.reasons_to_restart and has_files and not steps.first_start:
+            steps.early_check.update(present={**machine.unit_values, **machine.effective}, plugins=steps.plugins,
+                                     environment=steps.environment, plugins_file=steps.plugins_file,
+                                     awaits_files=bool(steps.trust or steps.files or steps.limits))
 
     def _plan_package(self) -> None:
         machine, steps = self.machine, self.steps

@@ -1,13 +1,17 @@
 """The folder that `quoratectl setup` writes, as its inventory describes it."""
 from __future__ import annotations
 
+import functools
 import json
 import os
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from .env_file import EnvFile
 from .refusal import Refusal
+
+FIRST_CLUSTER = "main"
 
 
 @dataclass(frozen=True)
@@ -91,6 +95,42 @@ class Layout:
 
     def initial_cluster(self, cluster: str) -> str:
         return ",".join(f"{member.name}={member.peer_url}" for member in self.members_of(cluster))
+
+    @functools.cached_property
+    def record(self) -> dict[str, Any] | None:
+        """That of `setup`. None: the operator keeps the folder `ca` elsewhere."""
+        path = self.folder / "ca/setup.json"
+        try:
+            return dict(json.loads(path.read_bytes()))
+        except (FileNotFoundError, PermissionError):
+            return None
+        except (ValueError, TypeError) as error:
+            raise Refusal(f"Cannot read {path}: {error}. Restore it from a copy.") from error
+
+    @functools.cached_property
+    def token(self) -> str:
+        """All copies of this folder have it, and no other folder."""
+        if self.record:
+            return str(self.record["token"])
+        texts = (self.read_folder(one).get("quorate.env", b"").decode(errors="replace") for one in self.members)
+        return EnvFile(next(texts, "")).effective.get("ETCD_INITIAL_CLUSTER_TOKEN", "").partition("-")[0]
+
+    def token_of(self, cluster: str) -> str:
+        return self.token if cluster == FIRST_CLUSTER else f"{self.token}-{cluster}"
+
+    def serials(self) -> set[int] | None:
+        """Of all certificates that this folder has issued. None: they are unknown."""
+        if not self.record:
+            return None
+        return {int(serial, 16) for one in self.record["holders"] for serials in one["serials"].values()
+                for serial in serials}
+
+    def revoked_members(self) -> set[tuple[str, str, str]]:
+        """The name, the cluster's token and the peer URL of each."""
+        def url_of(host: str, port: int) -> str:
+            return f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
+        return {(one["name"], self.token_of(one.get("cluster", FIRST_CLUSTER)), url_of(one["host"], one["peer_port"]))
+                for one in (self.record or {}).get("holders", []) if one["host"] and one["revoked_at"]}
 
     def read_folder(self, service: Service) -> dict[str, bytes]:
         folder = self.folder / service.folder

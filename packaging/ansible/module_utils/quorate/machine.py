@@ -8,6 +8,10 @@ from dataclasses import dataclass, field
 # this file once the member serves, and so does a reboot. Every other start has ETCD_INITIAL_CLUSTER_STATE=existing.
 FIRST_START_FILE = "/run/quorate-first-start.env"
 SNAPSHOT_FILE = "/var/backups/quorate-first-start.db"
+# A founder has this drop-in until it has served, also after a reboot; see tasks/start.yml.
+FOUNDING_FILE = "/etc/systemd/system/quorate.service.d/founding.conf"
+# See folder_state.py.
+FOLDER_RECORD = ".folder-state.json"
 # Has the digest of the limits.toml that the playbooks delivered last.
 LIMITS_RECORD = ".limits.toml.sha256"
 DEFAULT_DATA_DIR = "/var/lib/quorate"
@@ -23,6 +27,8 @@ def has_settings(toml: bytes) -> bool:
 
 @dataclass
 class Machine:
+    identity: str = ""  # equal for two hosts of the inventory that are one machine
+
     # The installation
     program: str = ""  # empty: there is none
     version: str = ""
@@ -39,6 +45,7 @@ class Machine:
     runs_old_program: bool = False
     awaits_first_start: bool = False
     has_snapshot: bool = False
+    is_founding: bool = False  # it has FOUNDING_FILE
 
     # Its file in /etc/default; see EnvFile
     has_block: bool = False
@@ -48,7 +55,7 @@ class Machine:
 
     # Its folder in /etc/quorate, by file name
     digests: dict[str, str] = field(default_factory=dict)
-    public_texts: dict[str, str] = field(default_factory=dict)  # certificates, revocations and LIMITS_RECORD
+    public_texts: dict[str, str] = field(default_factory=dict)  # certificates, revocations and the two records
     has_limits: bool = False  # limits.toml has more than comments
 
     plugins_file: str = ""  # the one that the member reads; empty: none
@@ -58,3 +65,8 @@ class Machine:
     has_data: bool = False
     is_refused: bool = False  # it keeps starting with other data than the cluster knows, as after a lost disk
     old_data: list[str] = field(default_factory=list)  # the folders to which data was moved aside
+    old_members: list[str] = field(default_factory=list)  # those that have a member's data, or a part of it
+
+    @property
+    def is_running(self) -> bool:
+        return self.state not in ("inactive", "failed")

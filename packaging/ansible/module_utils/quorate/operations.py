@@ -56,7 +56,7 @@ class Operations:
         def attempt() -> list[str]:
             status = cluster.status()
             if not status.has_quorum:
-                return [f"{member.cluster} has no quorum. {status.error}"]
+                return [f"Cannot confirm that {member.cluster} has a quorum. {status.complaints}"]
             listed, namesake = status.at_url_of(member), status.named(member.name)
             if listed and not listed["clientURLs"]:
                 entries.extend(f"{member.name if one is listed else one['name']}={url}"
@@ -83,6 +83,10 @@ class Operations:
         self._layout.journal.write("restore", entry)
         return {}
 
+    def forget_restore(self) -> dict[str, Any]:
+        self._layout.journal.remove("restore")
+        return {}
+
     def end_restore(self) -> dict[str, Any]:
         """Returns what the restore has undone."""
         layout = self._layout
@@ -102,19 +106,26 @@ class Operations:
         layout.journal.remove("restore")
         return {"lines": lines}
 
-    def report(self, cluster: str, started: list[str]) -> dict[str, Any]:
-        """Waits for the hosts that this run has `started`, and returns the output of `quoratectl status`."""
+    def report(self, cluster: str, started: list[str], old_errors: list[str]) -> dict[str, Any]:
+        """Waits for the hosts that this run has `started`. Returns the `lines` of `quoratectl status`, and the
+        `failures`: that it does not serve, or has other errors than the `old_errors` of the run's start."""
         target = self._cluster(cluster)
         names = [member.name for member in self._layout.members_of(cluster) if member.host in started]
 
         def obstacles() -> list[str]:
             status = target.status()
             if not status.has_quorum:
-                return [status.error, *(finding["message"] for finding in status.findings)]
+                return [status.complaints]
             return [f"{name} does not answer at its client URL." for name in names if not status.is_up(name)]
         if left := wait_for(obstacles, self._check_timeout):
-            raise Refusal(f"The cluster {cluster} does not serve. {' '.join(filter(None, left))}")
+            return {"changed": False, "lines": [],
+                    "failures": [f"Cannot confirm that the cluster {cluster} serves. {' '.join(left)}"]}
         if self._layout.journal.read(f"cluster-{cluster}") is None:
             self._layout.journal.write(f"cluster-{cluster}", {})
         (self._layout.journal.folder / f"seed-{cluster}.db").unlink(missing_ok=True)
-        return {"changed": False, "lines": target.attempt("status").stdout.splitlines()}
+
+        def new_errors() -> list[str]:
+            return [f"The cluster {cluster} has an error that it lacked when the run began. {message}"
+                    for key, message in target.status().errors.items() if key not in old_errors]
+        failures = wait_for(new_errors, self._check_timeout)
+        return {"changed": False, "lines": target.attempt("status").stdout.splitlines(), "failures": failures}

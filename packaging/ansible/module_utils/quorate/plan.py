@@ -13,8 +13,10 @@ from typing import Any, Iterator, Mapping
 
 from .certificates import read_authorities
 from .cluster import Status
+from .folder_state import FolderState, describe
 from .host import Host
 from .layout import Layout, Service
+from .machine import FOLDER_RECORD
 from .refusal import Refusal
 
 STATE, MEMBER_LIST = "ETCD_INITIAL_CLUSTER_STATE", "ETCD_INITIAL_CLUSTER"
@@ -29,6 +31,7 @@ class Request:
     replace: str = ""  # a member
     snapshot: str = ""  # to restore
     bump_revision: str = ""
+    give_up: str = ""  # the cluster whose restore is unfinished
     consent: str = ""  # words, separated by commas
 
 
@@ -45,6 +48,7 @@ class Plan:
         self.founded: list[str] = []
         self.seeds: list[dict[str, Any]] = []  # the snapshots that new standbys need
         self.restore: dict[str, Any] = {}  # the journal's entry
+        self.given_up: dict[str, Any] = {}  # the same
         # A run that is repeated within a second must not take the first one's folder for its own.
         self.aside = time.strftime("old-%Y%m%dT%H%M%SZ-", time.gmtime()) + f"{time.time_ns() % 10**6:06}"
 
@@ -59,6 +63,56 @@ class Plan:
                 self.hosts[service] = Host(layout, service, given)
         self.retired = {source for cluster in layout.clusters if self._is_promoted(cluster)
                         for source in layout.sources_of(cluster)}
+        self._state = FolderState(layout)
+        self._refuse_a_second_run([one["lock_holder"] for one in inputs.values() if one.get("lock_holder")])
+        self._refuse_an_older_folder()
+        self.notes += {doubt["reason"]: None for one in inputs.values() for doubt in one.get("doubts", [])
+                       if doubt["names"] is not None}
+
+    def _refuse_a_second_run(self, holders: list[dict[str, Any]]) -> None:
+        if runs := {holder["id"]: holder["who"] for holder in holders}:
+            words = ",".join(filter(None, [self.request.consent, *runs]))
+            raise Refusal(f"Another run holds the machines: that of {' and '.join(runs.values())}. Wait for it, and "
+                          "then repeat yours with the folder and the variables that it has used. Only if that run "
+                          f"has ended without releasing them, add -e quorate_consent={words}")
+
+    def _refuse_an_older_folder(self) -> None:
+        lacked = {}
+        for service, host in self.hosts.items():
+            with self.about(service):
+                lacked[service] = self._state.lacks(host.machine.public_texts.get(FOLDER_RECORD, ""))
+        if not (facts := {fact for one in lacked.values() for fact in one}):
+            return
+        cause = (f"{self.layout.folder} is an old copy. It lacks {describe(facts)}, which another copy has brought to "
+                 f"{names_of([service for service in lacked if lacked[service]])}. Use the current folder. If that is "
+                 "lost, see \"An older folder\" in docs/operate/playbooks.md")
+        # With the wrong primary, the run would start a source that has been replaced.
+        if any(kind == "primary" for kind, _, _ in facts):
+            raise Refusal(f"{cause}, and first repeat each `quoratectl setup --primary`.")
+        if not self._has_consent("old-folder"):
+            words = ",".join(filter(None, [self.request.consent, "old-folder"]))
+            raise Refusal(f"{cause}, and only then add -e quorate_consent={words}")
+
+    def finish(self) -> None:
+        """Adds the steps that depend on the actions, and are the same for all playbooks."""
+        in_use = {name for host in self.hosts.values() if host.service.cluster and host.is_installed
+                  for name in host.machine.effective}
+        for host in self.hosts.values():
+            steps = host.steps
+            if not self.given_up:
+                host.plan_early_check(in_use)
+            text = self._state.update(host.machine.public_texts.get(FOLDER_RECORD, ""))
+            if text and steps.first_files:
+                steps.first_files.append({"name": FOLDER_RECORD, "content": text})
+            elif text and host.is_installed and host.machine.digests:
+                steps.folder_record = text
+                steps.words.append("record the state of the cluster's folder")
+
+    def why_closed(self, cluster: str) -> str:
+        errors = "; ".join(self.statuses[cluster].closed.values())
+        return (f"Members of {cluster} run, but no connection to their client ports can be opened from here "
+                f"({errors}). So nothing is restarted, replaced or restored. Open those ports to this machine, and "
+                "repeat the run.")
 
     @contextlib.contextmanager
     def about(self, service: Service) -> Iterator[None]:
@@ -117,13 +171,15 @@ class Plan:
             decided.update(dict.fromkeys(STANDBY_NAMES, ""))
         return decided
 
-    def plan_files(self, hosts: list[Host], absent: list[Service]) -> None:
+    def plan_files(self, hosts: list[Host], absent: list[Service], may_retire: bool = True) -> None:
         """A stage of a CA change needs all machines, so it waits for the `absent` ones."""
         authorities = read_authorities(self.layout.folder)
+        # A restored folder cannot repeat the revocation of a certificate that it has never had.
+        known_serials = self.layout.serials() if self._has_consent("old-folder") else None
         deliveries = {}
         for host in hosts:
             with self.about(host.service):
-                deliveries[host] = host.compare_certificates(authorities)
+                deliveries[host] = host.compare_certificates(authorities, known_serials)
         has_stage = any(host.is_installed and (delivery.reissues or delivery.retire)
                         for host, delivery in deliveries.items())
         needs_consent = not self._has_consent("old-ca") and any(
@@ -136,7 +192,8 @@ class Plan:
                                  "client its new folder, and then repeat the run with -e quorate_consent=old-ca")
         for host, delivery in deliveries.items():
             with self.about(host.service):
-                host.plan_files(delivery, may_reissue=not absent, may_retire=not absent and not needs_consent)
+                host.plan_files(delivery, may_reissue=not absent,
+                                may_retire=may_retire and not absent and not needs_consent)
 
 
 def names_of(services: list[Service]) -> str:

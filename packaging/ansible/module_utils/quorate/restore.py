@@ -33,8 +33,18 @@ def _identify(plan: Plan) -> dict[str, Any]:
     identity = {"cluster": plan.layout.primary, "sha256": contents.hexdigest(), "bump": int(request.bump_revision),
                 "members": plan.layout.initial_cluster(plan.layout.primary)}
     begun = plan.layout.journal.read("restore") or {}
+    if begun and not begun["sha256"]:
+        raise Refusal("A restore is half given up. First repeat restore.yml with "
+                      f"-e quorate_give_up={begun['cluster']}")
     aside = begun["aside"] if identity.items() <= begun.items() else plan.aside
-    return {**identity, "snapshot": os.path.abspath(request.snapshot), "aside": aside}
+    # Giving up returns to the state before the first of several attempts, and so needs these.
+    earlier = [name for name in (*begun.get("earlier", []), begun.get("aside")) if name not in (None, aside)]
+    before = {host.service.host: {"has_data": host.has_own_data,
+                                  "values": {name: host.machine.effective.get(name)
+                                             for name in (MEMBER_LIST, *STANDBY_NAMES) if host.is_installed}}
+              for host in plan.hosts_of(plan.layout.primary)}
+    return {**identity, "snapshot": os.path.abspath(request.snapshot), "aside": aside, "earlier": earlier,
+            "before": begun.get("before", {}) if begun else before}
 
 
 def plan_restore(plan: Plan) -> None:
@@ -51,9 +61,9 @@ def plan_restore(plan: Plan) -> None:
     if absent := [member for member in layout.members_of(cluster) if member in plan.unreachable]:
         raise Refusal(f"A restore needs all machines of {cluster}. Give a lost member another machine with `quoratectl "
                       f"setup --revoke=NAME` and `quoratectl setup NAME=HOST`. {plan.why_unreachable(absent)}")
+    if plan.statuses[cluster].is_closed:
+        raise Refusal(plan.why_closed(cluster))
     plan.restore = entry = _identify(plan)
-    plan.require_consent(cluster, f"All members of {cluster} would stop, and their data would be moved aside. Writes "
-                         "that the snapshot lacks are then undone.")
 
     decided: dict[str, str | None] = {STATE: "existing", MEMBER_LIST: entry["members"], **dict.fromkeys(RESTORE_NAMES)}
     if cluster in layout.sources:
@@ -67,6 +77,8 @@ def plan_restore(plan: Plan) -> None:
         with plan.about(host.service):
             host.plan_installation(decided)
         steps.action = "start"
+        if host.reasons_to_restart:
+            steps.words.append("change to " + ", ".join(host.reasons_to_restart))
         has_moved = entry["aside"] in host.machine.old_data
         if has_moved and host.machine.has_data and not host.machine.is_refused:
             steps.words.append("keep the restored data, and start")
@@ -75,8 +87,10 @@ def plan_restore(plan: Plan) -> None:
         steps.stops_first, steps.aside = True, plan.aside if has_moved and host.machine.has_data else entry["aside"]
         steps.snapshot, steps.first_start = entry["snapshot"], first_start
         steps.words.append(f"rehearse, stop, move the data aside to {steps.aside}, and restore {steps.snapshot}")
+    changes = ", ".join(dict.fromkeys(reason for host in hosts for reason in host.reasons_to_restart))
+    plan.require_consent(cluster, f"All members of {cluster} would stop, and their data would be moved aside. Writes "
+                         "that the snapshot lacks are then undone."
+                         + (f" The members would also change to {changes}." if changes else ""))
     plan.require_consent_to_downgrade()
-    plan.plan_files(hosts, absent=[])
-    for host in hosts:
-        host.steps.retire = []  # that stage needs the other machines too
+    plan.plan_files(hosts, absent=[], may_retire=False)  # that stage needs the other machines too
     plan.clusters.append(cluster)

@@ -15,6 +15,8 @@ RESTORE_NAMES = ("QUORATE_RESTORE_FROM", "QUORATE_BUMP_REVISION", "QUORATE_MARK_
 _FORCE = "ETCD_FORCE_NEW_CLUSTER"
 # `setup` writes these for the operator to adapt, so a machine's own line simply wins.
 _SUGGESTIONS = ("ETCD_AUTO_COMPACTION_RETENTION", "ETCD_QUOTA_BACKEND_BYTES", "BACKUP_FLAGS")
+# `setup` changes these whenever a cluster gains or loses a member.
+_MEMBER_LISTS = ("ETCDCTL_ENDPOINTS", "QUORATE_STANDBY_OF")
 
 
 @dataclass
@@ -25,6 +27,12 @@ class Settings:
 
     def differ_from_file(self, machine: Machine) -> bool:
         return bool(self.absorbed) or self.block != machine.block
+
+    def resets(self, machine: Machine, given: list[str]) -> list[str]:
+        """The delivered settings that go, or return to the value from `setup`, because they are not `given`."""
+        names = {*machine.block, *self.block} - {*given, *machine.own_values, *_MEMBER_LISTS}
+        return sorted(name for name in names if machine.block and not _is_for_one_start(name)
+                      and machine.block.get(name) != self.block.get(name))
 
     def changes(self, machine: Machine) -> list[str]:
         """In words, what differs from the running process, or else from the file."""
