@@ -17,8 +17,8 @@ RUN_SECONDS = 600
 SSHD = "[Service]\nExecStart=/usr/sbin/sshd -D -e\nRuntimeDirectory=sshd\n[Install]\nWantedBy=multi-user.target\n"
 # With its own dpkg database, which lists the packages of the host's /usr.
 PREPARE = """mkdir -p /var/lib/dpkg/{info,updates,triggers} /var/lib/apt/lists/partial /var/cache/apt/archives/partial \
-    /var/log /home/admin /etc/apt/apt.conf.d /etc/apt/preferences.d /usr/local/{bin,etc,lib,share}
-  chown admin /home/admin; chmod 440 /etc/sudoers; chmod 1777 /tmp /var/tmp; chmod 600 /etc/ssh/host_key
+    /var/log /var/lib/admin /etc/apt/apt.conf.d /etc/apt/preferences.d /usr/local/{bin,etc,lib,share}
+  chown admin /var/lib/admin; chmod 440 /etc/sudoers; chmod 1777 /tmp /var/tmp; chmod 600 /etc/ssh/host_key
   ln -s ../usr/lib/os-release /etc/os-release
   echo 1 >/var/lib/dpkg/info/format; mv /etc/dpkg-status /var/lib/dpkg/status; systemctl -q enable --now sshd"""
 
@@ -34,7 +34,7 @@ class Site:
         public = key.with_suffix(".pub").read_text()
         self.etc = {
             "passwd": ETC["passwd"] + "sshd:x:100:65534::/run/sshd:/bin/false\n"
-                                      "admin:x:1000:1000::/home/admin:/bin/sh\n",
+                                      "admin:x:1000:1000::/var/lib/admin:/bin/sh\n",
             "shadow": "root:*:1::::::\nadmin:*:1::::::\n",
             "group": ETC["group"] + "nogroup:x:65534:\nadmin:x:1000:\n", "login.defs": "",
             "sudoers": "Defaults !fqdn, secure_path=/usr/local/bin:/usr/sbin:/usr/bin\n"

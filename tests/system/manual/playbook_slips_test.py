@@ -291,14 +291,14 @@ class Restores(Slips):
         machine.old_data = machine.old_members = [*machine.old_data, aside]
 
     def test_the_plan_names_each_pending_setting(self):
-        self.variables["settings"] = {"ETCD_LOG_OUTPUTS": "/root/log"}
+        self.variables["settings"] = {"ETCD_LOG_OUTPUTS": "/srv/log"}
         for words in self.each("words", self.accepts(**RESTORE)):
-            self.assertIn("change to ETCD_LOG_OUTPUTS=/root/log", words)
+            self.assertIn("change to ETCD_LOG_OUTPUTS=/srv/log", words)
         self.refuses("also change to ETCD_LOG_OUTPUTS", **{**RESTORE, "consent": ""})
 
     def test_giving_up_before_data_has_moved_stops_nothing(self):
         self.begin()
-        self.variables["settings"] = {"ETCD_LOG_OUTPUTS": "/root/log"}
+        self.variables["settings"] = {"ETCD_LOG_OUTPUTS": "/srv/log"}
         self.refuses("unfinished.*quorate_give_up=main")
         plan = self.accepts(give_up="main")
         for field in ("stops_first", "needs_restart", "aside", "writes_settings"):
