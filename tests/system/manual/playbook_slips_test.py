@@ -172,6 +172,19 @@ class Folders(Slips):
         self.use(older)
         self.refuses("old copy.*main as the primary")
 
+    def test_a_choice_of_the_primary_by_0_9_0_counts_too(self):
+        between = self.promote()
+        (self.folder / "primary-history").unlink()
+        older, current = self.copy(), self.folder
+        self.accepts()
+        self.use(between)
+        self.refuses("old copy.*dr as the primary")
+        self.use(current)
+        self.setup("--primary=main")
+        self.deliver()
+        self.use(older)
+        self.refuses("old copy.*main as the primary")
+
     def test_only_a_change_by_setup_outdates_a_copy(self):
         self.deliver()
         current = self.folder

@@ -10,7 +10,7 @@ import json
 from collections import Counter
 from typing import Any
 
-from .layout import FIRST_CLUSTER, Layout
+from .layout import Layout
 from .refusal import Refusal
 
 Fact = tuple[str, str, str]  # its kind, a name, and a serial number or a count
@@ -33,9 +33,10 @@ class FolderState:
         for name in layout.sources:
             self._add("cluster", name, [""])
         path = layout.folder / "primary-history"
+        history = [*(path.read_text("utf-8-sig", "replace").split() if path.exists() else []), layout.primary]
         # Release 0.9.0 kept no history. But a standby's source was the primary when that standby was added.
-        terms = Counter([*(path.read_text("utf-8-sig").split() if path.exists() else []), layout.primary])
-        for name in {FIRST_CLUSTER, *terms, *layout.sources.values()}:
+        terms = Counter(layout.sources_of(history[0]) + history)
+        for name in {*terms, *layout.sources.values()}:
             self._count("primary", name, max(terms[name], 1))
         # The folder `ca` may be kept elsewhere. Its facts are then unknown, and neither compared nor recorded.
         self._is_whole = layout.record is not None

@@ -26,8 +26,8 @@ def check_machines(plan: Plan) -> None:
 def _find_conflict(plan: Plan, host: Host) -> str:
     machine, layout = host.machine, plan.layout
     for other, neighbour in plan.hosts.items():
-        if (other.cluster and neighbour is not host and machine.identity == neighbour.machine.identity != ""
-                and (neighbour.is_installed or neighbour.steps.action)):
+        is_same = neighbour is not host and machine.identity and machine.identity == neighbour.machine.identity
+        if is_same and other.cluster and (neighbour.is_installed or neighbour.steps.action):
             return f"is the machine of {other.name}."
 
     name, token, url = (machine.effective.get(key) for key in (_NAME, _TOKEN, _PEER_URL))
