@@ -13,6 +13,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.plugins.action import ActionBase
 
 
@@ -64,5 +65,10 @@ class ActionModule(ActionBase):
             if result.get("holder") and has_ended(result["holder"]):
                 result = call([result["holder"]["id"]])
             return result
+        except AnsibleConnectionFailure:
+            raise
+        except AnsibleError as error:
+            # As when a machine has died behind an open connection. Raised, it would drop the host with a wrong cause.
+            return {"failed": True, "msg": str(error)}
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)

@@ -71,8 +71,10 @@ class WrongMachine(Slips):
 
     def mistype_a_host(self):
         site, n2 = self.site, self.members[1]
-        before = files_of(n2), processes([n2])
+        site.play()  # its connection to n3 outlasts that machine
         self.members.pop().power_off()
+        assert "--limit" not in site.fails("n3 was left out")
+        before = files_of(n2), processes([n2])
         site.desk.append("/etc/hosts", "10.0.0.2 db2\n")
         site.admin("quoratectl setup --revoke=n3; quoratectl setup n3=db2")
         replace = page(PLAYBOOK + "replace.yml")
