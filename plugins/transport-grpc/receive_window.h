@@ -54,7 +54,7 @@ class ReceiveWindow {
   void leave(Call& call, const OnAdmitted& on_admitted) {
     if (call.admitted == 0 && !call.waits_for_room) return;
     if (std::exchange(call.waits_for_room, false)) std::erase(waiting_, &call);
-    uint64_t& sum = std::exchange(call.has_passed, false) ? passed_bytes_ : admitted_bytes_;
+    uint32_t& sum = std::exchange(call.has_passed, false) ? passed_bytes_ : admitted_bytes_;
     QUORATE_TRANSPORT_ASSERT(call.admitted <= sum, "the sum includes each admitted message");
     sum -= std::exchange(call.admitted, 0);
     while (!waiting_.empty() && try_admit(*waiting_.front())) {
@@ -83,7 +83,7 @@ class ReceiveWindow {
     const uint64_t bytes = call.in.announced();
     if (admitted_bytes_ != 0 && admitted_bytes_ + bytes > kMaxLargeMessageBytes) return false;
     call.admitted = static_cast<uint32_t>(bytes);
-    admitted_bytes_ += bytes;
+    admitted_bytes_ += call.admitted;
     return true;
   }
   bool try_pass(Call& call) {
@@ -92,12 +92,12 @@ class ReceiveWindow {
     if (2 * bytes > waiting_.front()->in.announced() || passed_bytes_ + bytes > kMaxPassedBytes) return false;
     call.admitted = static_cast<uint32_t>(bytes);
     call.has_passed = true;
-    passed_bytes_ += bytes;
+    passed_bytes_ += call.admitted;
     return true;
   }
 
   std::deque<Call*> waiting_;
-  uint64_t admitted_bytes_ = 0, passed_bytes_ = 0;
+  uint32_t admitted_bytes_ = 0, passed_bytes_ = 0;
   uint32_t first_window_;  // as the peer was notified last
 };
 
