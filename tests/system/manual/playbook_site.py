@@ -86,8 +86,10 @@ class Site:
     def set_variables(self, host=None, **variables):
         path = self.files / "inventory/variables.yml"
         inventory = yaml.safe_load(path.read_text())
-        group = inventory["all"]
-        (group.setdefault("hosts", {}).setdefault(host, {}) if host else group["vars"]).update(variables)
+        if host:
+            inventory.setdefault("all", {}).setdefault("hosts", {}).setdefault(host, {}).update(variables)
+        else:
+            inventory.get("quorate", inventory.get("all"))["vars"].update(variables)  # 0.9.0 wrote `all`
         path.write_text(yaml.safe_dump(inventory))
 
     # ---- Runs

@@ -71,6 +71,38 @@ class Files(ShellTest):
         self.sh(verify + "peer-ca.crt ../b/peer.crt")
         self.assertIn("STATE=existing", (self.files / "members/b/quorate.env").read_text())
 
+    def test_git_takes_no_secret_of_a_new_folder(self):
+        self.assertIn("out of Git", self.sh("quoratectl setup a=h b=i --client=app --backup=j"))
+        self.sh("quoratectl setup --revoke=b; git init -q; git add quorate-cluster")
+        self.assertEqual(self.sh("git ls-files").split(),
+                         ["quorate-cluster/.gitignore", "quorate-cluster/inventory/variables.yml"])
+        self.sh("rm quorate-cluster/.gitignore; quoratectl setup c=k")
+        self.assertFalse((self.files / ".gitignore").exists())
+
+    def test_a_new_inventory_sets_nothing_for_other_hosts(self):
+        self.sh("quoratectl setup a=h; echo web >own.ini")
+        listed = self.sh("LC_ALL=C.UTF-8 ansible-inventory -i own.ini -i quorate-cluster/inventory --list </dev/null")
+        variables = json.loads(listed)["_meta"]["hostvars"]
+        self.assertIn("ansible_ssh_extra_args", variables["a"])
+        self.assertEqual(variables.get("web", {}), {})
+
+    def test_the_playbook_is_the_first_command_that_is_printed(self):
+        for arguments, run in [("n1=a n2=b n3=c", "deploy.yml -e quorate_create=main"),
+                               ("--backup=d", "deploy.yml"),
+                               ("n4=e", "deploy.yml"),
+                               ("--revoke=n3", "deploy.yml"),
+                               ("n3=f", "replace.yml -e quorate_replace=n3"),
+                               ("--renew-all", "deploy.yml"),
+                               ("--san=db.example", "deploy.yml"),
+                               ("--change-ca=trust", "deploy.yml"),
+                               ("--standby=dr s1=g", "deploy.yml -e quorate_create=dr"),
+                               ("--primary=dr", "deploy.yml")]:
+            with self.subTest(arguments):
+                first = re.search(r"(?m)^  .*", self.sh(f"quoratectl setup {arguments}"))[0]
+                self.assertRegex(first, f"^  ansible-playbook .*/{run}$")
+        for arguments in ("", "--client=app", "--renew=app", "--move s1=h"):
+            self.assertNotIn("ansible-playbook", self.sh(f"quoratectl setup {arguments}"))
+
     def test_a_record_of_version_1_is_read_and_a_newer_one_is_refused(self):
         self.sh("quoratectl setup x=h; rm -r quorate-cluster/members")
         text = (ROOT / "tests/system/manual/testdata/setup-1.json").read_text()

@@ -25,10 +25,37 @@ bool is_founding(const Record& record, const Request& request, const Holder& mem
          std::ranges::all_of(founders, [&](const Holder& one) { return request.named.contains(one.name); });
 }
 
+bool is_service(const Holder& holder) { return holder.is_member() || holder.is_backup(); }
+
+// Returns the playbooks that carry out the request, with their arguments.
+std::vector<std::string> playbook_runs(Record& record, const Request& request, const Changes& changes,
+                                       bool founds_cluster) {
+  std::vector<std::string> runs;
+  bool delivers =
+      std::ranges::any_of(changes.lines, [](const auto& one) { return is_service(one.second[0]); });
+  for (const Holder* holder : record.active()) {
+    const bool is_named = request.named.contains(holder->name);
+    if (!is_service(*holder) || (!is_named && !request.reissued.contains(holder->name))) continue;
+    delivers = true;
+    if (!is_named || !holder->is_member()) continue;
+    if (founds_cluster) return {"deploy.yml -e quorate_create=" + holder->cluster};
+    const auto is_predecessor = [&](const Holder& one) {
+      return one.revoked_at != 0 && one.name == holder->name && one.cluster == holder->cluster;
+    };
+    if (std::ranges::any_of(record.holders, is_predecessor))
+      runs.push_back("replace.yml -e quorate_replace=" + holder->name);
+  }
+  if (runs.empty() && delivers) runs.emplace_back("deploy.yml");
+  return runs;
+}
+
 void add(Directory& directory, const Arguments& arguments, bool is_new) {
   const Request request = apply_request(arguments, &directory.record());
   const Changes changes = directory.update_settings();
   directory.save();
+  const auto runs = playbook_runs(directory.record(), request, changes, is_new || request.founds_cluster);
+  // The playbooks do not move a member.
+  if (!runs.empty() && !arguments.boolean("move")) explain_playbook(directory, runs, is_new);
   std::vector<Holder> founders, joiners, clients;
   std::vector<Holder*> reissued;
   for (Holder* holder : directory.record().active()) {
@@ -60,8 +87,6 @@ void add(Directory& directory, const Arguments& arguments, bool is_new) {
   for (const Holder& client : clients) explain_client(directory, client);
   if (!founders.empty()) explain_end_of_founding(founders);
   explain_changes(directory, changes);
-  if (!founders.empty() && (is_new || request.founds_cluster))
-    explain_playbook(directory, founders[0].cluster);
   if (request.named.empty() && reissued.empty() && changes.lines.empty())
     print("No member's settings have changed.\n");
 }
@@ -77,6 +102,7 @@ void revoke(Directory& directory, const std::vector<Holder*>& holders) {
   for (Holder* holder : holders) holder->revoked_at = std::time(nullptr);
   const Changes changes = directory.update_settings();
   directory.revoke(holders);
+  explain_playbook(directory);
   explain_revocation(directory, holders);
   explain_changes(directory, changes);
 }
@@ -89,6 +115,7 @@ void choose_primary(Directory& directory, const std::string& cluster) {
   directory.set_primary(cluster);
   const Changes changes = directory.update_settings();
   directory.save();
+  explain_playbook(directory);
   print_line(
       {"Clients, new members and new standbys now use ", cluster, ". Only `standby promote` promotes it."});
   explain_changes(directory, changes);
@@ -132,17 +159,21 @@ int run(const Arguments& arguments) {
   Directory directory(path, first, static_cast<int>(number_between(arguments, "days", 1, 3650)));
   Record& record = directory.record();
   if (is_new)
-    print_line({"Created a new cluster in ", path, ". Keep that folder safe: it has the CAs' keys."});
+    print_line({"Created a new cluster in ", path,
+                ". Keep that folder safe: it has the CAs' keys. Its .gitignore keeps all keys out of Git."});
   switch (action) {
     case Action::kAdd:
       add(directory, arguments, is_new);
       break;
     case Action::kRenew:
-      renew(directory, holders_named(record, arguments.list("renew")));
+    case Action::kRenewAll: {
+      const std::vector<Holder*> holders =
+          action == Action::kRenew ? holders_named(record, arguments.list("renew")) : record.active();
+      if (std::ranges::any_of(holders, [](const Holder* one) { return is_service(*one); }))
+        explain_playbook(directory);
+      renew(directory, holders);
       break;
-    case Action::kRenewAll:
-      renew(directory, record.active());
-      break;
+    }
     case Action::kRevoke:
       revoke(directory, holders_named(record, arguments.list("revoke")));
       break;

@@ -17,6 +17,15 @@
 namespace quorate::ctl::setup {
 namespace {
 
+// It names what Git may take, so that it also covers the secrets of later releases.
+constexpr char kGitIgnore[] =
+    R"(# The rest has keys and passwords. See docs/operate/playbooks.md for how a team shares it.
+/*
+!/.gitignore
+!/inventory/
+/inventory/hosts.yml
+)";
+
 namespace fs = std::filesystem;
 
 constexpr char kRecordFile[] = "ca/setup.json";
@@ -87,6 +96,7 @@ void Directory::create(Record record) const {
   Authorities(staging, record, std::time(nullptr)).make_missing();
   write_files(staging, {{fs::path(kRecordFile).filename(), format_record(record)}});
   fs::rename(staging, path_ / "ca");
+  write_files(path_, {{".gitignore", kGitIgnore}});
 }
 
 void Directory::save() {

@@ -177,13 +177,16 @@ void explain_retirement(const Record& record, const std::string& cluster) {
        job_of(cluster)});
 }
 
-void explain_playbook(const Directory& directory, const std::string& new_cluster) {
+void explain_playbook(const Directory& directory, const std::vector<std::string>& runs, bool needs_package) {
   const std::string inventory = directory.path() + "/" + kInventoryFolder;
-  print_line(
-      {"With Ansible, one command takes the steps for the members instead (docs/operate/playbooks.md)",
-       new_cluster == kFirstCluster ? ". First name the package in " + inventory + "/" + kVariablesFile : "",
-       ":\n  ansible-playbook -i ", shell_word(inventory), " /usr/share/quorate/ansible/deploy.yml",
-       " -e quorate_create=", new_cluster});
+  print_line({"With Ansible (docs/operate/playbooks.md), ",
+              needs_package ? "name the package in " + inventory + "/" + kVariablesFile + ", and " : "",
+              "run:"});
+  for (const std::string& run : runs)
+    print_line({"  ansible-playbook -i ", shell_word(inventory), " /usr/share/quorate/ansible/", run});
+  print(
+      "That takes the steps below for the members and the backup service, but none for clients or "
+      "Prometheus.\n");
 }
 
 void explain_revocation(const Directory& directory, const std::vector<Holder*>& holders) {

@@ -21,7 +21,9 @@ void explain_changes(const Directory& directory, const Changes& changes);
 void explain_rules(const Directory& directory, bool is_first_call);
 // For the source of a standby that has become the primary.
 void explain_retirement(const Record& record, const std::string& cluster);
-void explain_playbook(const Directory& directory, const std::string& new_cluster);
+// It comes before the manual steps. Each of `runs` is a playbook's file name and its arguments.
+void explain_playbook(const Directory& directory, const std::vector<std::string>& runs = {"deploy.yml"},
+                      bool needs_package = false);
 void explain_revocation(const Directory& directory, const std::vector<Holder*>& holders);
 
 }  // namespace quorate::ctl::setup

@@ -49,7 +49,7 @@ std::string inventory_hosts(const Record& record) {
 std::string inventory_variables() {
   return R"yaml(# Your variables for the playbooks: docs/operate/playbooks.md.
 # `quoratectl setup` never rewrites this file.
-all:
+quorate:
   vars:
     ansible_pipelining: true
     # Without this, a run waits for ever for a machine that dies while it is connected.
@@ -66,10 +66,12 @@ all:
     #   [storage]
     #   plugin = "storage-rocksdb"
 
-  # hosts:
-  #   n1:
-  #     quorate_host_settings:
-  #       QUORATE_LEADER_PRIORITY: 9
+# Not in the group above, which would make a revoked member one of its hosts again.
+# all:
+#   hosts:
+#     n1:
+#       quorate_host_settings:
+#         QUORATE_LEADER_PRIORITY: 9
 )yaml";
 }
 

@@ -124,6 +124,7 @@ void change_ca(Directory& directory, const std::string& stage_name, const std::s
   const CaNames cas = select_cas(record, stage, only);
   for (const std::string& ca : cas) advance(record, ca, stage);
   directory.save();
+  explain_playbook(directory);
   std::vector<Holder*> holders = record.active();
   std::erase_if(holders, [&](const Holder* holder) {
     return std::ranges::none_of(cas, [&](const std::string& ca) { return uses_ca(*holder, ca); });
