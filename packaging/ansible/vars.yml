@@ -3,7 +3,7 @@
 quorate_is_backup: "{{ inventory_hostname == (quorate_layout.backup or {}).host | default('') }}"
 quorate_unit: "{{ 'quorate-backup' if quorate_is_backup | bool else 'quorate' }}"
 quorate_files: "/etc/quorate/{{ 'backup' if quorate_is_backup | bool else 'member' }}"
-quorate_program: "{{ quorate_variables.program | default('quoratectl') }}"
+quorate_program: "{{ quorate_variables_checked.program | default('quoratectl') }}"
 quorate_seconds: "{{ quorate_timeout | default(600) }}"
 quorate_first_start_files:
   environment: /run/quorate-first-start.env

@@ -5,6 +5,7 @@ within Ansible, which alone has the vault's password and the variables that are 
 
 It returns the `program` quoratectl, and `doubts`: what may be a slip, and stops a run only if that would lose a
 setting. Each has a `reason`, and the `names` of the settings that it concerns, or null for all.
+One that `is_quiet` is probably no slip, so a run that goes on does not show it.
 """
 from __future__ import annotations
 
@@ -26,6 +27,7 @@ _LASTING = (*_MAPS, "quorate_plugins", "quorate_package", "quorate_timeout", "qu
 _OURS = (*_LASTING, "quorate_create", "quorate_replace", "quorate_consent", "quorate_snapshot",
          "quorate_bump_revision", "quorate_give_up")
 _PLUGINS_DIGEST = "PLAYBOOK_PLUGINS_SHA256"  # as in module_utils/quorate/settings.py, which a plugin cannot import
+_BACKUP_HOST = "quorate-backup"
 _INDENT = "Check its spelling and its indentation."
 
 
@@ -161,6 +163,8 @@ class VariablesFile:
             if key.value == "vars":
                 self._require_map(key, value)
                 self._definitions += [Definition(*pair, name.value, "") for pair in _pairs(value)]
+            elif key.value in ("hosts", "children") and isinstance(value, yaml.SequenceNode):
+                raise Slip(f"{self._at(value)}: Ansible expects a map under {key.value}, and no list. Delete the dashes.")
             elif key.value == "hosts":
                 for host, variables in _pairs(value):
                     self._require_map(host, variables)
@@ -190,8 +194,10 @@ class VariablesFile:
             for key, _ in (pair for node in _walk(one.value) for pair in _pairs(node)):
                 if key.value in _OURS and key not in keys:
                     raise Slip(f"{self._at(key)}: {key.value} has no effect within {name}. Check the indentation.")
+        # A site's other variables may well resemble ours. A run that lacks one of its own arguments says so anyway.
         for name in variables:
-            if name not in helpers and (meant := meant_variable(name)):
+            meant = "" if name in helpers else meant_variable(name)
+            if meant in _LASTING and meant not in variables and distance(name.lower(), meant) <= 1:
                 raise Slip(f"The playbooks have no variable {name}, which -e or another inventory sets. Write {meant}.")
 
     def check_reach(self, host: str, variables: Mapping[str, Any]) -> None:
@@ -215,15 +221,23 @@ class VariablesFile:
             for key, value in _pairs(one.value) if _is_null(value) and not value.value]
         for one in self._definitions:
             name, place = one.key.value, self._at(one.key)
+            if name == "quorate_settings" and one.host == _BACKUP_HOST:
+                found.append({"reason": f"{place}: the backup service does not read {name}. Write {_MAPS[1]}.",
+                              "names": [key.value for key, _ in _pairs(one.value)]})
+            if name not in _OURS and one.value not in self._shared:
+                found.append({"reason": f"{place}: {name} is not within {' or '.join(_MAPS)}. {_INDENT} If that "
+                                        "is intended, delete it for one run.", "is_quiet": True,
+                              "names": [name, *(key.value for key, _ in _pairs(one.value))]})
             if name not in _LASTING or not self._reaches_nobody(one, groups, recorded or set()):
                 continue
             meant = meant_host(one.host, groups["quorate"]) if one.host else meant_host(one.group, ["all", "quorate"])
-            if meant and recorded is not None:
-                raise Slip(f"{place}: {name} is for {one.host or one.group}, which the cluster lacks. Write {meant}.")
+            if meant and not one.host:
+                raise Slip(f"{place}: {name} is for the group {one.group}, which has no hosts. Write {meant}.")
             names = [_PLUGINS_DIGEST] if name == "quorate_plugins" else [key.value for key, _ in _pairs(one.value)]
             is_template = name in _MAPS and isinstance(one.value, yaml.ScalarNode) and not _is_null(one.value)
             found.append({"reason": f"{place}: {name} has no effect, because {one.host or one.group} names no machine "
-                                    "of the cluster. Correct that name, or delete its block.",
+                                    f"of the cluster. Correct that name{f', perhaps to {meant}' if meant else ''}, or "
+                                    "delete its block.",
                           "names": None if is_template else names})
         return found
 
@@ -263,6 +277,11 @@ class ActionModule(ActionBase):
             doubts = file.doubts(task_vars["groups"], recorded_names(folder))
             values = {name: self._evaluate(path, name, task_vars[name]) for name in _OURS
                       if name in task_vars and not (is_backup and name in _OF_MEMBERS)}
+            doubts += [{"reason": f"{key} in {name} is a template whose value is empty. Give the run what it needs, "
+                                  "or write null to leave it out.", "names": [key]}
+                       for name in _MAPS if name in values and isinstance(task_vars[name], dict)
+                       for key, value in task_vars[name].items()
+                       if any(_templates(value)) and self._evaluate(path, key, value) in ("", "None")]
         except Slip as slip:
             return {"failed": True, "msg": f"{slip} Nothing was changed."}
         starts = [Path(task_vars["playbook_dir"]), folder, Path.cwd()]

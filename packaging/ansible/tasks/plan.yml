@@ -5,7 +5,7 @@
   quorate_variables:
     folder: "{{ quorate_folder }}"
     backup_host: "{{ (quorate_layout.backup or {}).host | default('') }}"
-  register: quorate_variables
+  register: quorate_variables_checked
 
 # The lock comes first, so that no other run can outdate the facts.
 - name: Lock the machines
@@ -35,7 +35,7 @@
         {{ '' if 'machine' in quorate_found
            else quorate_locked.msg | default(quorate_found.msg) | default('it cannot be inspected') }}
       lock_holder: "{{ quorate_locked.holder | default({}) }}"
-      doubts: "{{ quorate_variables.doubts }}"
+      doubts: "{{ quorate_variables_checked.doubts }}"
       facts: "{{ quorate_found.machine | default({}) }}"
       package: "{{ quorate_package | default('') }}"
       settings: "{{ {} if quorate_is_backup | bool else quorate_settings | default({}) }}"

@@ -262,6 +262,20 @@ class Answers(Slips):
             self.assertTrue(all(self.each("files", plan)))
         self.refuses("no connection to their client ports", **RESTORE)
 
+    def test_a_restore_may_correct_the_setting_that_has_closed_the_ports(self):
+        self.statuses = {}
+        for machine in self.machines.values():
+            machine.running_values["ETCD_LISTEN_CLIENT_URLS"] = "https://127.0.0.9:2379"
+        self.accepts(**RESTORE)
+
+    def test_the_error_of_a_revoked_member_names_the_cure(self):
+        status = self.statuses["main"]
+        status.findings = [{"kind": "no-leader", "message": "n3 has no leader", "member": "n3", "severity": "error"}]
+        self.setup("--revoke=n3")
+        with mock.patch.object(cluster.Cluster, "status", lambda _: status):
+            [failure] = Operations(self.layout, "true", 0).report("main", [], [])["failures"]
+        self.assertIn("stop it, and remove or replace it", failure)
+
     def test_hung_or_stopped_members_are_restored_but_not_replaced(self):
         self.statuses = {}
         for machine in self.machines.values():

@@ -84,6 +84,17 @@ class Runs(Case):
     def test_a_forgotten_value(self):
         self.stops("lose its setting.*line 5: ETCD_QUOTA_BACKEND_BYTES has no value", CLEAN.replace(" 32GiB", ""))
 
+    def test_a_setting_that_is_misplaced_misspelt_or_evaluates_to_nothing(self):
+        output = self.stops("lose its setting", HEAD + """  hosts:
+    n1: {settings: {ETCD_QUOTA_BACKEND_BYTES: 32GiB}}
+""")
+        self.assertIn("line 5: settings is not within", output)
+        output = self.stops("lose its setting", HEAD + """  hosts:
+    n1: {quorate_host_settings: {ECTD_QUOTA_BACKEND_BYTES: 32GiB}}
+    n2: {quorate_host_settings: {ETCD_QUOTA_BACKEND_BYTES: "{{ lookup('env', 'NOT_SET') }}"}}
+""")
+        self.assertRegex(output, "n1: .*and get ECTD_QUOTA_BACKEND_BYTES.*n2: .*a template whose value is empty")
+
     def test_settings_that_the_server_would_ignore_or_refuse(self):
         output = self.stops("ETCD_SNAPSHOT_CONT is not a setting", CLEAN + """      ETCD_LOG_LEVEL: error
   hosts:
@@ -123,7 +134,7 @@ class Texts(unittest.TestCase):
         from action_plugins.quorate_variables import VariablesFile
         file = VariablesFile(Path("variables.yml"), text if isinstance(text, bytes) else text.encode())
         file.check_names({})
-        return file.doubts(self.GROUPS, {"n1", "n2"})
+        return [doubt for doubt in file.doubts(self.GROUPS, {"n1", "n2"}) if not doubt.get("is_quiet")]
 
     def test_each_slip_is_refused_with_its_line(self):
         hosts = "  hosts:\n    %s:\n      quorate_host_settings: {A: 1}\n"
@@ -138,8 +149,7 @@ class Texts(unittest.TestCase):
                            (6, CLEAN + "    Quorate-Pakage: x\n"),
                            (6, CLEAN + "---\n" + CLEAN),
                            (8, CLEAN + re.sub("(?m)^ ", "   ", hosts % "n1")),
-                           (8, CLEAN + hosts % "n11"),
-                           (8, CLEAN + hosts % "N1"),
+                           (7, CLEAN + "  hosts:\n    - n1:\n        quorate_host_settings: {A: 1}\n"),
                            (6, CLEAN.encode() + b"# caf\xe9\n"),
                            (1, CLEAN.encode("utf-16"))]:
             with self.subTest(text):
@@ -155,8 +165,20 @@ class Texts(unittest.TestCase):
                 self.assertEqual(self.read(text), [])
 
     def test_the_block_of_a_future_member_casts_doubt_only_on_its_own_settings(self):
-        [doubt] = self.read(CLEAN + "  hosts:\n    n3:\n      quorate_host_settings: {A: 1}\n")
-        self.assertEqual(doubt["names"], ["A"])
+        for host in ("n3", "s1", "n10"):
+            [doubt] = self.read(CLEAN + f"  hosts:\n    {host}:\n      quorate_host_settings: {{A: 1}}\n")
+            self.assertEqual(doubt["names"], ["A"])
+
+    def test_the_members_map_in_the_backups_block_casts_doubt(self):
+        doubts = self.read(CLEAN + "  hosts:\n    quorate-backup:\n      quorate_settings: {A: 1}\n")
+        self.assertIn("the backup service does not read", doubts[0]["reason"])
+
+    def test_a_sites_own_variables_may_resemble_ours(self):
+        from action_plugins.quorate_variables import VariablesFile
+        file = VariablesFile(Path("variables.yml"), CLEAN.encode())
+        file.check_names(dict.fromkeys(["quorate_snapshots", "quorate_settings_a", "quorate_os_settings",
+                                        "quorate_logins", "quorate_created"], ""))
+        self.assertRaisesRegex(Exception, "Write quorate_package", file.check_names, {"quorate_pakage": ""})
 
 
 if __name__ == "__main__":

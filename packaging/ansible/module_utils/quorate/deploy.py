@@ -15,7 +15,7 @@ def plan_deployment(plan: Plan) -> None:
     layout, request = plan.layout, plan.request
     if unfinished := layout.journal.read("restore"):
         plan.refusals.append(f"The restore of {unfinished['snapshot']} is unfinished. To complete it, repeat "
-                             "restore.yml, which undoes any writes to the data from before it. To return to that data, "
+                             "restore.yml, which undoes all writes since the snapshot. To return to the old data, "
                              f"run restore.yml with -e quorate_give_up={unfinished['cluster']}")
     if request.create and request.create not in layout.clusters:
         plan.refusals.append(f"quorate_create must name one of the clusters: {', '.join(layout.clusters)}.")

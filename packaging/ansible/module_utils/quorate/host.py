@@ -1,6 +1,7 @@
 """Compares one machine with what the inventory wants there. It knows nothing of the cluster's state."""
 from __future__ import annotations
 
+import difflib
 import re
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -163,7 +164,8 @@ class Host:
         merged = settings.merge(self.from_setup, variables, decided, machine,
                                 self.is_installed and not machine.has_block, file)
         self.variable_names = [name for name, value in variables.items() if value is not None]
-        given = [*self.variable_names, *(name for name in decided if name != settings.PLUGINS_DIGEST or plugins)]
+        given = [*(name for name, value in variables.items() if value),
+                 *(name for name in decided if name != settings.PLUGINS_DIGEST or plugins)]
         self._weigh_doubts(merged.resets(machine, given) if self.is_installed else [])
         steps.block, steps.absorbed, steps.environment = merged.block, merged.absorbed, merged.environment
         steps.writes_settings = merged.differ_from_file(machine)
@@ -179,6 +181,11 @@ class Host:
             if lost := [name for name in resets if doubt["names"] is None or name in doubt["names"]]:
                 names = ", ".join(lost).replace(settings.PLUGINS_DIGEST, "quorate_plugins")
                 raise Refusal(f"It would lose its setting of {names}. {doubt['reason']}")
+        for name in (name for name in self.variable_names if name not in self.machine.effective):
+            # The cutoff takes two wrong letters in a long name, but not TLS_MIN_VERSION for TLS_MAX_VERSION.
+            if lost := difflib.get_close_matches(name, resets, n=1, cutoff=0.92):
+                raise Refusal(f"It would lose its setting of {lost[0]}, and get {name}. Correct that name in "
+                              "variables.yml. If both are meant, make one change in each run.")
 
     def plan_early_check(self, names_in_use: set[str]) -> None:
         """Call it last. What cannot be judged yet is left to the check in the member's turn."""

@@ -124,8 +124,15 @@ class Operations:
             self._layout.journal.write(f"cluster-{cluster}", {})
         (self._layout.journal.folder / f"seed-{cluster}.db").unlink(missing_ok=True)
 
+        def explain(key: str, message: str) -> str:
+            name = key.partition(" ")[2]
+            if name and name not in (member.name for member in self._layout.members_of(cluster)):
+                return (f"{name} has failed, and the folder has revoked it or never had it. If it was revoked, stop "
+                        f"it, and remove or replace it. {message}")
+            return message
+
         def new_errors() -> list[str]:
-            return [f"The cluster {cluster} has an error that it lacked when the run began. {message}"
+            return [f"The cluster {cluster} has an error that it lacked when the run began. {explain(key, message)}"
                     for key, message in target.status().errors.items() if key not in old_errors]
         failures = wait_for(new_errors, self._check_timeout)
         return {"changed": False, "lines": target.attempt("status").stdout.splitlines(), "failures": failures}

@@ -67,7 +67,7 @@ class Plan:
         self._refuse_a_second_run([one["lock_holder"] for one in inputs.values() if one.get("lock_holder")])
         self._refuse_an_older_folder()
         self.notes += {doubt["reason"]: None for one in inputs.values() for doubt in one.get("doubts", [])
-                       if doubt["names"] is not None}
+                       if doubt["names"] is not None and not doubt.get("is_quiet")}
 
     def _refuse_a_second_run(self, holders: list[dict[str, Any]]) -> None:
         if runs := {holder["id"]: holder["who"] for holder in holders}:
@@ -84,7 +84,8 @@ class Plan:
         if not (facts := {fact for one in lacked.values() for fact in one}):
             return
         cause = (f"{self.layout.folder} is an old copy. It lacks {describe(facts)}, which another copy has brought to "
-                 f"{names_of([service for service in lacked if lacked[service]])}. Use the current folder. If that is "
+                 f"{names_of([service for service in lacked if lacked[service]])}. Use the current folder, and "
+                 "repeat there each `quoratectl setup` that you have run only in this copy. If the current one is "
                  "lost, see \"An older folder\" in docs/operate/playbooks.md")
         # With the wrong primary, the run would start a source that has been replaced.
         if any(kind == "primary" for kind, _, _ in facts):
@@ -112,7 +113,7 @@ class Plan:
         errors = "; ".join(self.statuses[cluster].closed.values())
         return (f"Members of {cluster} run, but no connection to their client ports can be opened from here "
                 f"({errors}). So nothing is restarted, replaced or restored. Open those ports to this machine, and "
-                "repeat the run.")
+                "repeat the run. If a setting has closed them, correct it, and first stop the members.")
 
     @contextlib.contextmanager
     def about(self, service: Service) -> Iterator[None]:

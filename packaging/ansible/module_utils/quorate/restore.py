@@ -61,8 +61,6 @@ def plan_restore(plan: Plan) -> None:
     if absent := [member for member in layout.members_of(cluster) if member in plan.unreachable]:
         raise Refusal(f"A restore needs all machines of {cluster}. Give a lost member another machine with `quoratectl "
                       f"setup --revoke=NAME` and `quoratectl setup NAME=HOST`. {plan.why_unreachable(absent)}")
-    if plan.statuses[cluster].is_closed:
-        raise Refusal(plan.why_closed(cluster))
     plan.restore = entry = _identify(plan)
 
     decided: dict[str, str | None] = {STATE: "existing", MEMBER_LIST: entry["members"], **dict.fromkeys(RESTORE_NAMES)}
@@ -88,6 +86,9 @@ def plan_restore(plan: Plan) -> None:
         steps.snapshot, steps.first_start = entry["snapshot"], first_start
         steps.words.append(f"rehearse, stop, move the data aside to {steps.aside}, and restore {steps.snapshot}")
     changes = ", ".join(dict.fromkeys(reason for host in hosts for reason in host.reasons_to_restart))
+    # Members may have closed the ports themselves, by a setting that this run corrects.
+    if plan.statuses[cluster].is_closed and "ETCD_LISTEN_CLIENT_URLS" not in changes:
+        raise Refusal(plan.why_closed(cluster))
     plan.require_consent(cluster, f"All members of {cluster} would stop, and their data would be moved aside. Writes "
                          "that the snapshot lacks are then undone."
                          + (f" The members would also change to {changes}." if changes else ""))
