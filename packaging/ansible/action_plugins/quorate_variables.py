@@ -164,7 +164,7 @@ class VariablesFile:
                 self._require_map(key, value)
                 self._definitions += [Definition(*pair, name.value, "") for pair in _pairs(value)]
             elif key.value in ("hosts", "children") and isinstance(value, yaml.SequenceNode):
-                raise Slip(f"{self._at(value)}: Ansible expects a map under {key.value}, and no list. Delete the dashes.")
+                raise Slip(f"{self._at(value)}: Ansible expects no list under {key.value}. Delete the dashes.")
             elif key.value == "hosts":
                 for host, variables in _pairs(value):
                     self._require_map(host, variables)
