@@ -7,7 +7,13 @@ install(FILES ${PROJECT_SOURCE_DIR}/packaging/quorate.service ${PROJECT_SOURCE_D
 install(FILES ${PROJECT_SOURCE_DIR}/packaging/helm/prometheus-alerts.yml
   ${PROJECT_SOURCE_DIR}/packaging/grafana-dashboard.json DESTINATION share/quorate/monitoring)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/packaging/helm DESTINATION share/quorate)
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/packaging/ansible DESTINATION share/quorate PATTERN __pycache__ EXCLUDE)
+# The collection's files, where Ansible finds them beside a playbook that is named by its path.
+set(collection_folders playbooks plugins/modules plugins/action plugins/module_utils)
+set(installed_folders . library action_plugins module_utils)
+foreach(from to IN ZIP_LISTS collection_folders installed_folders)
+  install(DIRECTORY ${PROJECT_SOURCE_DIR}/packaging/ansible/${from}/ DESTINATION share/quorate/ansible/${to}
+    COMPONENT playbooks PATTERN __pycache__ EXCLUDE)
+endforeach()
 # The documents lie to each other as in the tree: their links lead on, to the plugins' options among others.
 foreach(document README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE NOTICE Procfile plugins.toml)
   install(FILES ${PROJECT_SOURCE_DIR}/${document} DESTINATION share/doc/quorate)

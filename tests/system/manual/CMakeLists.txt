@@ -13,7 +13,7 @@ foreach(clock late_clock hasty_clock)
 endforeach()
 add_dependencies(test_manual auth-freeze late_clock hasty_clock auth-file auth-planted storage-faulty quorate-bench)
 # Debian's Python has the library cryptography, which comes with ansible-core.
-foreach(name playbook_plan playbook_slips playbook_variables)
+foreach(name playbook_plan playbook_slips playbook_members playbook_variables playbook_site)
   quorate_add_test_job(manual.${name} 300 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py
     ${PROJECT_BINARY_DIR})
 endforeach()

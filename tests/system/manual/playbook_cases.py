@@ -1,26 +1,33 @@
 """What the playbooks' tests without machines share: a real folder from `quoratectl setup`, and described machines.
 
-The first argument of such a test is the build folder. QUORATE_PLAYBOOKS may name other playbooks than this tree's.
+The first argument of such a test is the build folder.
 """
+import copy
 import json
-import os
+import socket
 import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
-import ansible.module_utils
+from deployment import free_ports
 
-PLAYBOOKS = Path(os.environ.get("QUORATE_PLAYBOOKS") or Path(__file__).resolve().parents[3] / "packaging/ansible")
+COLLECTION = Path(__file__).resolve().parents[3] / "packaging/ansible"
 BUILD = Path(sys.argv.pop(1)).resolve()
-ansible.module_utils.__path__.append(str(PLAYBOOKS / "module_utils"))
-sys.path += [str(PLAYBOOKS / "library"), str(PLAYBOOKS)]
+sys.path += [str(COLLECTION / "plugins/module_utils"), str(COLLECTION / "plugins")]
 
-from ansible.module_utils.quorate.cluster import Status  # noqa: E402
-from ansible.module_utils.quorate.env_file import EnvFile  # noqa: E402
-from ansible.module_utils.quorate.layout import Layout  # noqa: E402
-from ansible.module_utils.quorate.machine import Machine, digest  # noqa: E402
+from quorate.callers import Direct  # noqa: E402
+from quorate.cluster import Cluster, Status  # noqa: E402
+from quorate.env_file import EnvFile  # noqa: E402
+from quorate.identity import cluster_on  # noqa: E402
+from quorate.layout import Layout  # noqa: E402
+from quorate.machine import Machine, digest  # noqa: E402
+from quorate.operations import Operations  # noqa: E402
+from quorate.plan import Request  # noqa: E402
+from quorate.planner import make_plan  # noqa: E402
+from quorate.refusal import Refusal  # noqa: E402
 
 
 class Case(unittest.TestCase):
@@ -65,3 +72,52 @@ class Case(unittest.TestCase):
         return Status([{"id": one.name, "name": one.name, "state": "up", "role": "follower" if i else "leader",
                         "peerURLs": [one.peer_url], "clientURLs": [one.client_url]}
                        for i, one in enumerate(self.layout.members_of(cluster))], standby_role=role)
+
+
+class Planned(Case):
+    """Its members are on loopback, and their status is described."""
+
+    def founders(self):
+        [self.port] = free_ports(1)
+        return "n1=127.0.0.1", "n2=127.0.0.2", "n3=127.0.0.3", f"--client-port={self.port}"
+
+    def plan(self, **request):
+        """As the action quorate_plan returns it."""
+        def status(asked):
+            name = next(one.cluster for one in self.layout.members if one.client_url in asked.endpoints)
+            return copy.deepcopy(self.statuses.get(name, Status(error="no answer")))
+        inputs = [{"host": name, **self.variables, "facts": {key: value for key, value in vars(machine).items()
+                                                             if key in Machine.__dataclass_fields__}}
+                  for name, machine in self.machines.items()]
+        with mock.patch.object(Cluster, "status", status):
+            try:
+                layout = Layout(str(self.folder), self.described)
+                serving = [one["host"] for one in inputs
+                           if cluster_on(layout, one["host"], one["facts"]) and one["facts"]["state"] == "active"]
+                statuses = {name: Status(**self.operations().survey(name, serving)["status"])
+                            for name in layout.clusters}
+                return make_plan(layout, inputs, statuses, Request(**request), is_check=True)
+            except Refusal as refusal:
+                return {"refusals": [str(refusal)]}
+
+    def operations(self, program="true", seconds=0):
+        return Operations(self.layout, Direct(self.layout, program), seconds)
+
+    def report(self, plan):
+        return self.operations().report("main", {"removed": "", "started": [], "restore": {}, "failures": [], **plan})
+
+    def refuses(self, pattern, **request):
+        self.assertRegex(" ".join(self.plan(**request)["refusals"]), pattern)
+
+    def accepts(self, **request):
+        plan = self.plan(**request)
+        self.assertEqual(plan["refusals"], [])
+        return plan
+
+    def each(self, field, plan):
+        return [steps[field] for steps in plan["steps"].values()]
+
+    def listen(self, *numbers):
+        """These members accept connections, and then hang."""
+        for number in numbers:
+            self.enterContext(socket.create_server((f"127.0.0.{number}", self.port)))

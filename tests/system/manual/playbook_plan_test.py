@@ -10,13 +10,13 @@ import unittest
 
 from playbook_cases import BUILD, Case  # it makes the following importable
 
-from ansible.module_utils.quorate.cluster import Status
-from ansible.module_utils.quorate.deploy import plan_deployment
-from ansible.module_utils.quorate.env_file import EnvFile, format_lines
-from ansible.module_utils.quorate.machine import Machine, digest
-from ansible.module_utils.quorate.plan import Plan, Request
-from ansible.module_utils.quorate.refusal import Refusal
-from ansible.module_utils.quorate.restore import plan_restore
+from quorate.cluster import Status
+from quorate.deploy import plan_deployment
+from quorate.env_file import EnvFile, format_lines
+from quorate.machine import Machine, digest
+from quorate.plan import Plan, Request
+from quorate.refusal import Refusal
+from quorate.restore import plan_restore
 
 
 class EnvironmentFiles(unittest.TestCase):

@@ -51,6 +51,7 @@ class Site:
                                    "display_skipped_hosts = false\n"}
         self.machines = {}  # by address
         self.desk = self.add_desk("10.0.0.100")
+        self.client = self.desk  # the machine of the administrator's commands and of the application
         self.files = self.desk.home / "quorate-cluster"
         choice = os.environ.get("QUORATE_ANSIBLE")
         self.versions = itertools.cycle([choice] if choice else ["debian", "newest"])
@@ -81,7 +82,7 @@ class Site:
         return "../" + str(next((self.desk.home / release).glob(f"*{suffix}")).relative_to(self.desk.home))
 
     def admin(self, script):
-        return self.desk.sh(ADMIN + script)
+        return self.client.sh(ADMIN + script)
 
     def set_variables(self, host=None, **variables):
         path = self.files / "inventory/variables.yml"
@@ -95,7 +96,7 @@ class Site:
     # ---- Runs
 
     def _script(self, command):
-        newest = "export PYTHONPATH=~/ansible PATH=~/ansible/bin:$PATH\n"
+        newest = "export PYTHONWARNINGS=ignore PYTHONPATH=~/ansible PATH=~/ansible/bin:$PATH\n"
         return (newest if next(self.versions) == "newest" else "") + command
 
     def play(self, command=None, desk=None):
@@ -131,20 +132,37 @@ class Site:
             assert process.poll() is None, log.read()
         return process
 
-    def interrupt(self, condition, command=None):
-        """Kills the run as soon as the condition holds."""
+    def interrupt(self, condition, command=None, then=lambda: None):
+        """Kills the run as soon as the condition holds, and `then` has been called."""
         process = self.play_until(condition, command)
+        then()
         self.desk.sh("pkill -KILL -f 'bin/[a]nsible-playbook|[A]nsiballZ'")
         process.wait()
+        self._check_secrecy(self.log.read_text())
 
     def changes_nothing(self, command=None):
         output = self.play(command)
         assert not re.search("changed=[1-9]", output), output
 
+    def hand_over(self):
+        """Leaves the machines to a person, and ends the story."""
+        for address, machine in self.machines.items():
+            print(f"{address}: nsenter --all --target $(head -1 {machine.cgroup}/init.scope/cgroup.procs) "
+                  "env -i --chdir=/root HOME=/root LANG=C.UTF-8 PATH=/usr/local/bin:/usr/sbin:/usr/bin bash")
+        folder = self.network.folder
+        print(f"The cluster's folder is on {self.desk.address}. In {folder}, create the file ADDRESS.power_off, "
+              "ADDRESS.boot or ADDRESS.reboot, or the file end.", flush=True)
+        while not (folder / "end").exists():
+            wait_for(lambda: [*folder.glob("10.*"), *folder.glob("end")], "an order", 7200)
+            for order in folder.glob("10.*"):
+                getattr(self.machines[order.stem], order.suffix[1:])()
+                order.unlink()
+        raise SystemExit
+
     # ---- Checks
 
     def start_writing(self):
-        self.writer = Writer(self.desk, pause=1)
+        self.writer = Writer(self.client, pause=1)
         self.writer.start()
 
     def stop_writing(self):

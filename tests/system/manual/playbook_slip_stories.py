@@ -263,17 +263,8 @@ class Playground(Slips):
         for address in ("10.0.0.5", "10.0.0.9", "10.0.1.1"):
             site.add_machine(address)
         site.add_desk("10.0.0.101")
-        for address, machine in site.machines.items():
-            print(f"{address}: nsenter --all --target $(head -1 {machine.cgroup}/init.scope/cgroup.procs) "
-                  "env -i --chdir=/root HOME=/root LANG=C.UTF-8 PATH=/usr/local/bin:/usr/sbin:/usr/bin bash")
-        print(f"The folder is on 10.0.0.100. Run: {DEPLOY}\nIn {site.network.folder}, create the file "
-              "ADDRESS.power_off, ADDRESS.boot or ADDRESS.reboot, or the file end.", flush=True)
-        while not (site.network.folder / "end").exists():
-            wait_for(lambda: [*site.network.folder.glob("10.*"), *site.network.folder.glob("end")], "an order", 7200)
-            for order in site.network.folder.glob("10.*"):
-                getattr(site.machines[order.stem], order.suffix[1:])()
-                order.unlink()
-        raise SystemExit
+        print(f"Run: {DEPLOY}")
+        site.hand_over()
 
 
 STORIES = {"wrong-machine": WrongMachine, "older-folder": OlderFolder, "two-operators": TwoOperators,

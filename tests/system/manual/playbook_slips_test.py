@@ -5,7 +5,6 @@ usage: playbook_slips_test.py BUILD_FOLDER [TEST...]
 import copy
 import json
 import shutil
-import socket
 import subprocess
 import tarfile
 import tempfile
@@ -13,57 +12,15 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from playbook_cases import Case, Machine, Status  # it makes the following importable
+from playbook_cases import Machine, Planned  # it makes the following importable
 
-import quorate_plan
-from ansible.module_utils.quorate import cluster
-from ansible.module_utils.quorate.operations import Operations
-from ansible.module_utils.quorate.refusal import Refusal
-from deployment import free_ports
+from quorate import cluster
 
 RESTORE = {"snapshot": __file__, "bump_revision": "0", "consent": "main"}
 RECORD = ".folder-state.json"
 
 
-class Slips(Case):
-    def founders(self):
-        [self.port] = free_ports(1)
-        return "n1=127.0.0.1", "n2=127.0.0.2", "n3=127.0.0.3", f"--client-port={self.port}"
-
-    def plan(self, **request):
-        """As the module returns it."""
-        def status(asked):
-            name = next(one.cluster for one in self.layout.members
-                        if one.client_url in asked._environment["ETCDCTL_ENDPOINTS"])
-            return copy.deepcopy(self.statuses.get(name, Status(error="no answer")))
-        inputs = [{"host": name, **self.variables, "facts": {key: value for key, value in vars(machine).items()
-                                                             if key in Machine.__dataclass_fields__}}
-                  for name, machine in self.machines.items()]
-        with mock.patch.object(cluster.Cluster, "status", status):
-            try:
-                return quorate_plan.make_plan({"folder": str(self.folder), "layout": self.described, "program": "",
-                                               "inputs": inputs, "request": request}, is_check=True)
-            except Refusal as refusal:
-                return {"refusals": [str(refusal)]}
-
-    def refuses(self, pattern, **request):
-        self.assertRegex(" ".join(self.plan(**request)["refusals"]), pattern)
-
-    def accepts(self, **request):
-        plan = self.plan(**request)
-        self.assertEqual(plan["refusals"], [])
-        return plan
-
-    def each(self, field, plan):
-        return [steps[field] for steps in plan["steps"].values()]
-
-    def listen(self, *numbers):
-        """These members accept connections, and then hang."""
-        for number in numbers:
-            self.enterContext(socket.create_server((f"127.0.0.{number}", self.port)))
-
-
-class Machines(Slips):
+class Machines(Planned):
     def setUp(self):
         super().setUp()
         self.machines = {name: self.deployed(name) for name in self.machines}
@@ -138,7 +95,7 @@ class Machines(Slips):
             self.assertEqual(str(self.plan()["refusals"]).count("quorate_consent=downgrade"), refusals)
 
 
-class Folders(Slips):
+class Folders(Planned):
     def deliver(self, **request):
         """Gives the machines the folder's record, and none of its certificates."""
         for name, steps in self.accepts(**request)["steps"].items():
@@ -249,7 +206,7 @@ class Folders(Slips):
         self.refuses("Another run.*ann@desk.*quorate_consent=downtime,lock-1", consent="downtime")
 
 
-class Answers(Slips):
+class Answers(Planned):
     def test_closed_ports_are_no_lost_quorum(self):
         self.statuses = {}
         self.setup("--renew-all")
@@ -273,7 +230,7 @@ class Answers(Slips):
         status.findings = [{"kind": "no-leader", "message": "n3 has no leader", "member": "n3", "severity": "error"}]
         self.setup("--revoke=n3")
         with mock.patch.object(cluster.Cluster, "status", lambda _: status):
-            [failure] = Operations(self.layout, "true", 0).report("main", [], [])["failures"]
+            [failure] = self.report({"errors": {"main": []}})["failures"]
         self.assertIn("stop it, and remove or replace it", failure)
 
     def test_hung_or_stopped_members_are_restored_but_not_replaced(self):
@@ -303,11 +260,11 @@ class Answers(Slips):
         status.findings += [finding("alarm", "The alarm NOSPACE is active"), finding("lag", "slow", "n2", "warning"),
                             finding("alarm", "The alarm CORRUPT is active"), finding("read-failed", "new", "n1")]
         with mock.patch.object(cluster.Cluster, "status", lambda _: status):
-            failures = Operations(self.layout, "true", 0).report("main", [], old_errors)["failures"]
+            failures = self.report({"errors": {"main": old_errors}})["failures"]
         self.assertEqual([text.partition("began. ")[2] for text in failures], ["The alarm CORRUPT is active", "new"])
 
 
-class Restores(Slips):
+class Restores(Planned):
     def begin(self, **request):
         entry = self.accepts(**{**RESTORE, **request})["restore"]
         self.layout.journal.write("restore", entry)
@@ -320,7 +277,7 @@ class Restores(Slips):
     def test_the_plan_names_each_pending_setting(self):
         self.variables["settings"] = {"ETCD_LOG_OUTPUTS": "/srv/log"}
         for words in self.each("words", self.accepts(**RESTORE)):
-            self.assertIn("change to ETCD_LOG_OUTPUTS=/srv/log", words)
+            self.assertIn("change to ETCD_LOG_OUTPUTS=/srv/log (was not set)", words)
         self.refuses("also change to ETCD_LOG_OUTPUTS", **{**RESTORE, "consent": ""})
 
     def test_giving_up_before_data_has_moved_stops_nothing(self):
@@ -367,7 +324,7 @@ class Files(unittest.TestCase):
                 for path in self.folder.rglob("*") if path.is_file()}
 
     def test_data_returns_whichever_rename_is_interrupted(self):
-        from ansible.module_utils.quorate.data import Data
+        from quorate.data import Data
         rename = Path.rename
         for allowed in range(12):
             shutil.rmtree(self.folder)
@@ -387,8 +344,8 @@ class Files(unittest.TestCase):
         self.assertEqual(list(self.contents().values()).count("new"), 3)
 
     def test_a_lock_passes_only_by_consent_or_with_the_end_of_its_process(self):
-        from ansible.module_utils.quorate.lock import release, take
-        from action_plugins.quorate_lock import describe_run, has_ended
+        from quorate.lock import release, take
+        from quorate.run import describe_run, has_ended
         path = self.folder / "lock"
         with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
             first, second = describe_run(process.pid), {"id": "lock-2"}

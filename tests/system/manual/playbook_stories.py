@@ -396,7 +396,7 @@ def main(stories):
                 getattr(story, step)()
                 site.check_healthy()
             for machine in site.machines.values():
-                if machine is not site.desk and machine.process:
+                if machine not in (site.desk, site.client) and machine.process:
                     machine.power_off()
     except Exception:
         for machine in site.machines.values():

@@ -2,69 +2,15 @@
 
 usage: playbook_variables_test.py BUILD_FOLDER [TEST...]
 """
-import dataclasses
 import json
-import os
 import re
-import shutil
-import subprocess
 import unittest
 from pathlib import Path
 
-from playbook_cases import BUILD, PLAYBOOKS, Case
-
-HEAD = "all:\n  vars:\n    ansible_pipelining: true\n"
-CLEAN = HEAD + "    quorate_settings:\n      ETCD_QUOTA_BACKEND_BYTES: 32GiB\n"
-FACTS = """import json
-from ansible.plugins.action import ActionBase
-class ActionModule(ActionBase):
-    def run(self, tmp=None, task_vars=None):
-        with open(task_vars["playbook_dir"] + "/../facts.json") as file:
-            return {"machine": json.load(file)[task_vars["inventory_hostname"]]}
-"""
+from playbook_runs import CLEAN, HEAD, Runs
 
 
-class Runs(Case):
-    """The machines run with CLEAN. Their checks use this build's server."""
-
-    def setUp(self):
-        super().setUp()
-        self.home, self.file = self.folder.parent, self.folder / "inventory/variables.yml"
-        playbooks = Path(shutil.copytree(PLAYBOOKS, self.home / "playbooks"))
-        (playbooks / "action_plugins").mkdir(exist_ok=True)
-        (playbooks / "action_plugins/quorate_facts.py").write_text(FACTS)
-        for path in playbooks.rglob("*check.py"):
-            path.write_text(path.read_text().replace("/usr/local/bin:/usr/bin", str(BUILD / "bin")))
-        for name in self.machines:
-            machine = self.machines[name] = self.deployed(name, "ETCD_QUOTA_BACKEND_BYTES=32GiB\n")
-            machine.unit_values["ETCD_DATA_DIR"] = machine.running_values["ETCD_DATA_DIR"] = str(self.home / "data")
-            machine.plugins_file = str(self.home / "plugins.toml")
-        status = json.dumps({"members": self.statuses["main"].members, "findings": []})
-        (self.home / "bin").mkdir()
-        (self.home / "bin/quoratectl").write_text(f"#!/bin/sh\necho '{status}'\n")
-        (self.home / "bin/quoratectl").chmod(0o755)
-
-    def play(self, text, *words, inventory="cluster/inventory"):
-        """Returns the exit code and the output."""
-        if text is not None:
-            self.file.write_text(text)
-        (self.home / "facts.json").write_text(json.dumps(
-            {name: dataclasses.asdict(machine) for name, machine in self.machines.items()}))
-        environment = {"PATH": f"{self.home}/bin:{os.environ['PATH']}", "HOME": str(self.home), "LANG": "C.UTF-8",
-                       "PYTHONPATH": os.environ.get("PYTHONPATH", ""), "ANSIBLE_REMOTE_TMP": str(self.home / "tmp"),
-                       "ANSIBLE_PYTHON_INTERPRETER": "/usr/bin/python3", "ANSIBLE_PIPELINING": "true"}
-        ended = subprocess.run(["ansible-playbook", "-i", inventory, "playbooks/deploy.yml", "--check", "-c", "local",
-                                "-e", "ansible_become=false", *words], cwd=self.home, env=environment,
-                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        self.assertNotIn("hush-hush", ended.stdout)
-        return ended.returncode, ended.stdout
-
-    def stops(self, pattern, text, *words, **options):
-        code, output = self.play(text, *words, **options)
-        self.assertNotEqual(code, 0, output)
-        self.assertRegex(output, re.compile("FAILED.*" + pattern))
-        return output
-
+class Slips(Runs):
     def test_a_space_too_many(self):
         self.stops("variables.yml, line 4", CLEAN.replace("    quorate_s", "     quorate_s"))
 
@@ -123,15 +69,15 @@ class Runs(Case):
     n11: {quorate_host_settings: {ETCD_QUOTA_BACKEND_BYTES: 1GiB}}
 """, "-e", '{"quorate_settings": {"ETCD_OLD": 2}}')
         self.assertEqual(code, 0, output)
-        self.assertEqual(output.count("ETCD_OLD=2, ETCD_QUOTA_BACKEND_BYTES=8GiB"), 3, output)
-        self.assertIn("version 0.10.0, ETCD_NEWER=1", output)
+        self.assertEqual(output.count("ETCD_QUOTA_BACKEND_BYTES=8GiB (was 32GiB)"), 3, output)
+        self.assertIn("version 0.10.0 (was 0.8.0), ETCD_NEWER=1 (was not set)", output)
 
 
 class Texts(unittest.TestCase):
     GROUPS = {"all": ["n1", "n2"], "quorate": ["n1", "n2"]}
 
     def read(self, text):
-        from action_plugins.quorate_variables import VariablesFile
+        from action.quorate_variables import VariablesFile
         file = VariablesFile(Path("variables.yml"), text if isinstance(text, bytes) else text.encode())
         file.check_names({})
         return [doubt for doubt in file.doubts(self.GROUPS, {"n1", "n2"}) if not doubt.get("is_quiet")]
@@ -174,7 +120,7 @@ class Texts(unittest.TestCase):
         self.assertIn("the backup service does not read", doubts[0]["reason"])
 
     def test_a_sites_own_variables_may_resemble_ours(self):
-        from action_plugins.quorate_variables import VariablesFile
+        from action.quorate_variables import VariablesFile
         file = VariablesFile(Path("variables.yml"), CLEAN.encode())
         file.check_names(dict.fromkeys(["quorate_snapshots", "quorate_settings_a", "quorate_os_settings",
                                         "quorate_logins", "quorate_created"], ""))

@@ -1,0 +1,13 @@
+---
+# Without our inventory, or with tags, Ansible would skip all other plays in silence. An ordinary run skips this one,
+# because its group is empty.
+- name: Check the command
+  hosts: >-
+    {{ 'quorate_turns' if 'quorate_turns' in groups and 'all' in ansible_run_tags and not ansible_skip_tags
+       else 'localhost' }}
+  gather_facts: false
+  any_errors_fatal: true
+  tags: always
+  tasks:
+    - name: Check the inventory and the tags
+      quorate_command: {}

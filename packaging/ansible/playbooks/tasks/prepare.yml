@@ -1,0 +1,65 @@
+---
+# Installs the package, and checks the new settings. A running process notices nothing of it.
+- name: Install the package
+  ansible.builtin.include_tasks: package.yml
+  when: quorate_steps.package | length > 0
+
+# The tarball's units have a dynamic user, whose group exists only while the service runs.
+- name: Add the service's user and group
+  ansible.builtin.command:
+    argv: [systemd-sysusers, --inline, "u {{ quorate_unit }} -"]
+  when: quorate_steps.needs_user
+  changed_when: true
+
+- name: Create the service's folder
+  ansible.builtin.file:
+    path: "{{ quorate_files }}"
+    state: directory
+    mode: "0755"
+  when: quorate_steps.first_files | length > 0
+
+- name: Install the service's first files
+  ansible.builtin.import_tasks: files.yml
+  vars:
+    quorate_batch: "{{ quorate_steps.first_files }}"
+
+- name: Install the member's first limits
+  ansible.builtin.include_tasks: limits.yml
+  when: quorate_steps.first_files | length > 0 or quorate_result.plan.restore | length > 0
+
+- name: Give the member its directories
+  ansible.builtin.include_tasks: directories.yml
+  when: quorate_steps.directories | length > 0
+
+- name: Create the folder for the snapshot
+  ansible.builtin.command:
+    argv: [install, --directory, --mode=755, "{{ quorate_first_start_files.snapshot | dirname }}"]
+    creates: "{{ quorate_first_start_files.snapshot | dirname }}"
+  when: quorate_steps.snapshot | length > 0
+
+# The service cannot see home directories or /tmp.
+- name: Copy the snapshot
+  ansible.builtin.copy:
+    src: "{{ quorate_steps.snapshot }}"
+    dest: "{{ quorate_first_start_files.snapshot }}"
+    group: quorate
+    mode: "0640"
+  when: quorate_steps.snapshot | length > 0
+  diff: false
+
+- name: Check the new settings
+  quorate_check:
+    request: >-
+      {{ quorate_steps | dict2items
+         | selectattr('key', 'in', ['environment', 'new_names', 'first_start', 'plugins', 'plugins_file'])
+         | items2dict | to_json | b64encode }}
+  register: quorate_checked
+  when: not quorate_is_backup | bool
+
+- name: Stop at what the member would refuse
+  ansible.builtin.include_tasks: fail.yml
+  vars:
+    quorate_cause: >-
+      {{ quorate_steps.name }} would not start: {{ quorate_checked.error }}.
+      Its settings and data are unchanged. Correct that, and repeat the run.
+  when: quorate_checked.error | default('') | length > 0

@@ -1,0 +1,37 @@
+"""See the module of this name.
+
+Settings may be secret, so the task's output is hidden. An error is therefore a result, which another task shows.
+"""
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import Any
+
+# The installed playbooks are no collection, so a relative import would not find this.
+sys.path.append(str(Path(__file__).resolve().parents[1] / "module_utils"))
+from quorate.action import Action, explain, plain  # noqa: E402
+from quorate.cluster import Status  # noqa: E402
+from quorate.plan import Request  # noqa: E402
+from quorate.planner import make_plan  # noqa: E402
+from quorate.refusal import Refusal  # noqa: E402
+
+
+class ActionModule(Action):
+    def act(self, arguments: dict[str, Any]) -> dict[str, Any]:
+        try:
+            return {"plan": self._plan(arguments)}
+        except (Refusal, OSError) as error:
+            cause = explain(error) if isinstance(error, OSError) else str(error)
+            return {"plan": {"refusals": [cause], "is_idle": False}}
+
+    def _plan(self, arguments: dict[str, Any]) -> dict[str, Any]:
+        layout, statuses = self.read_layout(), {}
+        for survey in plain(self.variables["quorate_surveys"]["results"]):
+            if "status" not in survey:
+                raise Refusal(survey["msg"])
+            statuses[survey["item"]] = Status(**survey["status"])
+        request = Request(**{name: str(value) for name, value in arguments["request"].items()})
+        plan = make_plan(layout, self.read_inputs(), {name: statuses[name] for name in layout.clusters}, request,
+                         self._task.check_mode)
+        return {**plan, "errors": arguments.get("errors") or plan["errors"]}

@@ -1,0 +1,260 @@
+"""Compares one machine with what the inventory wants there. It knows nothing of the cluster's state."""
+from __future__ import annotations
+
+import difflib
+import re
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Mapping
+
+from . import settings
+from .certificates import Comparison, Delivery
+from .env_file import EnvFile
+from .layout import Layout, Service
+from .machine import DEFAULT_DATA_DIR, LIMITS_RECORD, Machine, digest, has_settings
+from .refusal import Refusal
+
+_PACKAGE_NAMES = {"deb": r"quorate_([^_]+)_\w+\.deb", "tarball": r"quorate-(.+)-linux-\w+\.tar\.gz"}
+_PACKAGED_PLUGINS = {"deb": "/etc/quorate/plugins.toml", "tarball": "/usr/local/etc/quorate/plugins.toml"}
+_LIMITS = "limits.toml"
+# A machine's own copy wins: a backup is lost with its key.
+_ROOT_PASSWORD = "root-password"
+BACKUP_KEY = "backup.key"
+
+
+def _numbers_of(version: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", version)]
+
+
+@dataclass
+class Steps:
+    """What the tasks do on one machine. Each empty field is a step that is left out."""
+
+    name: str
+    cluster: str
+    # "start", "join" or "restart": when the service gets its package and settings, and runs with them.
+    # "update" writes settings that need no restart, and "retire" stops and disables the service.
+    action: str = ""
+    words: list[str] = field(default_factory=list)  # the plan, for the operator; it has no secrets
+
+    # Files for /etc/quorate, each with `name`, and `src` or `content`
+    trust: list[dict[str, str]] = field(default_factory=list)
+    files: list[dict[str, str]] = field(default_factory=list)
+    retire: list[dict[str, str]] = field(default_factory=list)
+    first_files: list[dict[str, str]] = field(default_factory=list)  # all of them, for a new installation
+    limits: str = ""  # the path of a new limits.toml
+    limits_record: str = ""  # the new text of LIMITS_RECORD
+    ends_founding: bool = False  # ETCD_INITIAL_CLUSTER_STATE becomes "existing"
+    has_leftovers: bool = False  # of a first start
+    folder_record: str = ""  # the new text of FOLDER_RECORD
+    early_check: dict[str, Any] = field(default_factory=dict)  # the arguments of quorate_check, before any change
+
+    package: str = ""
+    package_kind: str = ""
+    needs_user: bool = False
+    directories: list[str] = field(default_factory=list)  # outside of what the unit may write to
+    plugins: str = ""  # the new text
+    plugins_file: str = ""
+    writes_settings: bool = False
+    block: dict[str, str] = field(default_factory=dict)
+    absorbed: list[str] = field(default_factory=list)
+    environment: dict[str, str] = field(default_factory=dict)
+    new_names: list[str] = field(default_factory=list)  # of the operator's settings that no member has yet
+
+    stops_first: bool = False
+    aside: str = ""  # the name of the folder for its old data
+    put_back: str = ""  # the name of the folder whose data returns
+    founds: bool = False  # it gets FOUNDING_FILE
+    snapshot: str = ""  # on the control machine
+    first_start: dict[str, str] = field(default_factory=dict)
+    needs_restart: bool = False
+    awaits_start: bool = True  # false: it cannot get a quorum
+
+    @property
+    def is_idle(self) -> bool:
+        return not (self.action or self.words or self.limits_record or self.has_leftovers)
+
+
+class Host:
+    def __init__(self, layout: Layout, service: Service, inputs: dict[str, Any]) -> None:
+        """`inputs` has the machine's `facts`, and the operator's `package`, `settings`, `plugins` and `doubts`."""
+        self.service, self.machine = service, Machine(**inputs["facts"])
+        self.steps = Steps(service.name, service.cluster)
+        self.reasons_to_restart: list[str] = []
+        self.is_downgrade = False
+        self.new_version = ""  # empty: the service keeps its version
+        self.variable_names: list[str] = []  # of the operator's settings
+        self._layout, self._inputs = layout, inputs
+        self._folder = layout.read_folder(service)
+        text = self._folder.pop(f"{service.unit}.env", b"").decode("utf-8-sig", errors="replace")
+        self.from_setup = EnvFile(text).effective
+        if not self.from_setup:
+            raise Refusal(f"Its folder lacks {service.unit}.env. Restore that from a copy.")
+
+        # Whether the machine has this very service, and not nothing or a member of another cluster.
+        key, token = "ETCD_NAME" if service.cluster else "ETCDCTL_CERT", "ETCD_INITIAL_CLUSTER_TOKEN"
+        self.is_installed = (self.machine.effective.get(key) == self.from_setup.get(key)
+                             and self.machine.effective.get(token) in (None, self.from_setup.get(token)))
+        self.has_own_data = self.machine.has_data and self.is_installed
+        self.has_other_data = self.machine.has_data and not self.is_installed
+
+    @property
+    def has_other_backup_key(self) -> bool:
+        present = self.machine.digests.get(BACKUP_KEY)
+        return BACKUP_KEY in self._folder and present not in (None, digest(self._folder[BACKUP_KEY]))
+
+    def compare_certificates(self, authorities: set[Any], known_serials: set[int] | None) -> Delivery:
+        return Comparison(self._folder, self.machine, self.is_installed, authorities, known_serials).plan()
+
+    def plan_files(self, delivery: Delivery, may_reissue: bool, may_retire: bool) -> None:
+        def bundles(texts: dict[str, str]) -> list[dict[str, str]]:
+            return [{"name": name, "content": text} for name, text in texts.items()]
+        steps = self.steps
+        names = delivery.renewals + (delivery.reissues if may_reissue else [])
+        # Secrets are delivered once. But a password that another cluster has left must not found this one.
+        kept = set(self.machine.digests) - (set() if self.is_installed else {_ROOT_PASSWORD})
+        names += [name for name in (_ROOT_PASSWORD, BACKUP_KEY) if name in self._folder and name not in kept]
+        files = [{"name": name, "src": str(self._layout.folder / self.service.folder / name)} for name in names]
+        if _LIMITS in self._folder:
+            self._plan_limits()
+        if not self.is_installed:
+            steps.first_files = bundles(delivery.trust) + files
+            return
+        steps.trust, steps.files = bundles(delivery.trust), files
+        steps.retire = bundles(delivery.retire) if may_retire else []
+        for verb, delivered in (("add CAs to", delivery.trust), ("deliver", names),
+                                ("remove the old CA from", delivery.retire if may_retire else {})):
+            if delivered:
+                steps.words.append(f"{verb} {', '.join(delivered)}")
+
+    def _plan_limits(self) -> None:
+        limits, present = self._folder[_LIMITS], self.machine.digests.get(_LIMITS)
+        delivered = self.machine.public_texts.get(LIMITS_RECORD)
+        if present and not delivered and not has_settings(limits):
+            return  # only the machine's may have been edited
+        if self._may_replace(_LIMITS, present, digest(limits), delivered, not self.machine.has_limits,
+                             "the one in the member's folder"):
+            self.steps.limits = str(self._layout.folder / self.service.folder / _LIMITS)
+            self.steps.words += [f"deliver {_LIMITS}"] if self.is_installed else []
+        if (self.steps.limits or present == digest(limits)) and delivered != digest(limits):
+            self.steps.limits_record = digest(limits)
+
+    @staticmethod
+    def _may_replace(file: str, present: str | None, wanted: str, delivered: str | None, is_pristine: bool,
+                     source: str) -> bool:
+        """For a file that the operator may edit in both places. The three versions are digests."""
+        if present == wanted:
+            return False
+        if not present or present == delivered or (is_pristine and not delivered):
+            return True
+        if wanted == delivered:
+            return False  # only the machine's has changed
+        raise Refusal(f"{file} was edited on the machine, and differs from {source}. Make the two equal.")
+
+    def plan_installation(self, decided: Mapping[str, str | None]) -> None:
+        """The package, plugins.toml and the settings. `decided` has the variables that the playbooks set themselves."""
+        machine, steps = self.machine, self.steps
+        file = f"/etc/default/{self.service.unit}"
+        if machine.unsupported:
+            raise Refusal(f"Its unit has {machine.unsupported}, which the playbooks cannot follow. Move those "
+                          f"settings into {file}, and remove the change with `systemctl edit`.")
+        self._plan_package()
+        steps.needs_user = not machine.has_group
+        variables = {**settings.read_variables(self._inputs["settings"] or {}),
+                     **settings.read_variables(self._inputs["host_settings"] or {})}
+        plugins = self._inputs["plugins"] if self.service.cluster else ""
+        if not isinstance(plugins or "", str):
+            raise Refusal("quorate_plugins must be the text of a plugins.toml. Begin it with `|`.")
+        decided = {**decided, settings.PLUGINS_DIGEST: digest(plugins.encode()) if plugins else None}
+        merged = settings.merge(self.from_setup, variables, decided, machine,
+                                self.is_installed and not machine.has_block, file)
+        self.variable_names = [name for name, value in variables.items() if value is not None]
+        given = [*(name for name, value in variables.items() if value),
+                 *(name for name in decided if name != settings.PLUGINS_DIGEST or plugins)]
+        self._weigh_doubts(merged.resets(machine, given) if self.is_installed else [])
+        steps.block, steps.absorbed, steps.environment = merged.block, merged.absorbed, merged.environment
+        steps.writes_settings = merged.differ_from_file(machine)
+        self.reasons_to_restart += merged.changes(machine) if self.is_installed else []
+        if self.service.cluster:
+            self._plan_directories()
+            self._plan_plugins(plugins)
+        steps.needs_restart = bool(self.reasons_to_restart) or not self.is_installed
+
+    def _weigh_doubts(self, resets: list[str]) -> None:
+        """See action/quorate_variables.py."""
+        for doubt in self._inputs.get("doubts", []):
+            if lost := [name for name in resets if doubt["names"] is None or name in doubt["names"]]:
+                names = ", ".join(lost).replace(settings.PLUGINS_DIGEST, "quorate_plugins")
+                raise Refusal(f"It would lose its setting of {names}. {doubt['reason']}")
+        for name in (name for name in self.variable_names if name not in self.machine.effective):
+            # The cutoff takes two wrong letters in a long name, but not TLS_MIN_VERSION for TLS_MAX_VERSION.
+            if lost := difflib.get_close_matches(name, resets, n=1, cutoff=0.92):
+                raise Refusal(f"It would lose its setting of {lost[0]}, and get {name}. Correct that name in "
+                              "variables.yml. If both are meant, make one change in each run.")
+
+    def plan_early_check(self, names_in_use: set[str]) -> None:
+        """Call it last. What cannot be judged yet is left to the check in the member's turn."""
+        steps, machine = self.steps, self.machine
+        if not self.service.cluster or steps.action not in ("start", "join", "restart"):
+            return
+        steps.new_names = [name for name in self.variable_names if name not in names_in_use]
+        if steps.package:
+            steps.words.append("check the settings once the package is installed")
+            return
+        if steps.new_names:
+            steps.early_check = {"new_names": steps.new_names}
+        # A new setting may name a file that this run brings.
+        has_files = all(file["name"] in machine.digests for file in steps.files)
+        if self.is_installed and self.reasons_to_restart and has_files and not steps.first_start:
+            steps.early_check.update(present={**machine.unit_values, **machine.effective}, plugins=steps.plugins,
+                                     environment=steps.environment, plugins_file=steps.plugins_file,
+                                     awaits_files=bool(steps.trust or steps.files or steps.limits))
+
+    def _plan_package(self) -> None:
+        machine, steps = self.machine, self.steps
+        steps.package_kind = machine.package_kind
+        if machine.runs_old_program:
+            self.new_version = machine.version
+            self.reasons_to_restart.append(f"the installed version {machine.version}")
+        if not self._inputs["package"]:
+            if not machine.version:
+                raise Refusal("Quorate is not installed. Set quorate_package in variables.yml.")
+            return
+        path = self._layout.folder / Path(str(self._inputs["package"])).expanduser()
+        matches = [(kind, match[1]) for kind, pattern in _PACKAGE_NAMES.items()
+                   if (match := re.fullmatch(pattern, path.name))]
+        if not matches:
+            raise Refusal(f"{path.name} is not the name of our .deb or tarball. Give quorate_package its first name.")
+        steps.package_kind, version = matches[0]
+        if machine.package_kind not in ("", steps.package_kind):
+            raise Refusal(f"It has the {machine.package_kind}, but quorate_package names the {steps.package_kind}. "
+                          "Set quorate_package for this host.")
+        if version == machine.version:
+            return
+        if not path.is_file():
+            raise Refusal(f"There is no file {path}. Correct quorate_package.")
+        steps.package, self.new_version = str(path), version
+        self.is_downgrade = _numbers_of(version) < _numbers_of(machine.version)
+        was = f" (was {machine.version})" if machine.version else ""
+        self.reasons_to_restart.append(f"version {version}{was}")
+
+    def _plan_directories(self) -> None:
+        before = {**self.machine.unit_values, **self.machine.effective}
+        environment = self.steps.environment
+        environment.setdefault("ETCD_DATA_DIR", DEFAULT_DATA_DIR)
+        for name in ("ETCD_DATA_DIR", "ETCD_WAL_DIR"):
+            directory = environment.get(name, "")
+            if self.machine.has_data and directory != before.get(name, ""):
+                raise Refusal(f"Its data would stay behind, because {name} changes. Stop the member, move the data, "
+                              "and set that variable in /etc/default/quorate as well.")
+            if directory and not any(map(Path(directory).is_relative_to, [DEFAULT_DATA_DIR, *self.machine.writable])):
+                self.steps.directories.append(directory)
+
+    def _plan_plugins(self, plugins: str) -> None:
+        machine, steps = self.machine, self.steps
+        steps.plugins_file = (steps.environment.get("QUORATE_PLUGINS") or machine.plugins_file
+                              or _PACKAGED_PLUGINS[steps.package_kind])
+        if plugins and self._may_replace(steps.plugins_file, machine.plugins_digest, digest(plugins.encode()),
+                                         machine.effective.get(settings.PLUGINS_DIGEST), machine.has_packaged_plugins,
+                                         "quorate_plugins"):
+            steps.plugins = plugins
