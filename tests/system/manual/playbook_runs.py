@@ -14,11 +14,13 @@ from playbook_cases import BUILD, Case
 
 HEAD = "all:\n  vars:\n    ansible_pipelining: true\n"
 CLEAN = HEAD + "    quorate_settings:\n      ETCD_QUOTA_BACKEND_BYTES: 32GiB\n"
-FACTS = """#!/usr/bin/python3
-# WANT_JSON
-import json, os
+# It has a relative import as the real module has, which must work in both layouts.
+FACTS = """import json, os
+from ansible.module_utils.basic import AnsibleModule
+from ..module_utils.quorate.machine import Machine
 with open(os.path.expanduser("~/facts.json")) as file:
-    print(json.dumps({"machine": json.load(file)[os.environ["MACHINE"]]}))
+    machine = Machine(**json.load(file)[os.environ["MACHINE"]])
+AnsibleModule({"unit": {}, "folder": {}}, supports_check_mode=True).exit_json(machine=vars(machine))
 """
 
 

@@ -52,11 +52,8 @@ class Action(ActionBase):
 
     def call_module(self, name: str, arguments: dict[str, Any]) -> dict[str, Any]:
         """Runs a neighbouring module on the task's host. Whatever goes wrong is a Refusal with the cause."""
-        # The installed playbooks are no collection, and must not use the modules of one.
-        collection = self._task.resolved_action.rpartition(".")[0]
         try:
-            result = self._execute_module(f"{collection or 'ansible.legacy'}.{name}", arguments,
-                                          task_vars=self.variables)
+            result = self._execute_module(name, arguments, task_vars=self.variables)
         except AnsibleError as error:
             raise Refusal(str(error).strip()) from error
         if result.get("failed"):
