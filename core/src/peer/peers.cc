@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "telemetry/etcd_phrase.h"
 #include "telemetry/log.h"
 
 namespace quorate::peer {
@@ -27,6 +28,10 @@ constexpr std::string_view kPeerField = "remote-peer-id";
 constexpr char kConnectedText[] = "established TCP streaming connection with remote peer";
 constexpr char kOtherMemberText[] = "ignored streaming request; ID mismatch";
 constexpr std::string_view kOtherClusterText = "cluster ID mismatch";
+
+// etcd logs these as two lines.
+constexpr char kLostPhrases[] =
+    "lost TCP streaming connection with remote peer; peer became inactive (message send to peer failed)";
 
 constexpr char kProxyAdvice[] =
     "if a proxy is between the members, make it forward plain TCP, or gRPC over HTTP/2 to this one member, "
@@ -280,7 +285,8 @@ void Peers::link_down(MemberId member, Lane lane, const Status& why, bool was_op
     log_warn(runtime_.log, was_open ? "lost the connection to a member" : "no connection to a member",
              {{kPeerField, member},
               {"detail", why.text()},
-              LogField::if_present("action", may_be_proxy ? kProxyAdvice : "")});
+              LogField::if_present("action", may_be_proxy ? kProxyAdvice : ""),
+              telemetry::etcd_phrase(was_open ? kLostPhrases : "")});
   }
   // Whoever needs it again has it dialled again; no message of Raft's was lost.
   if (lane == Lane::kBulk) return close_bulk(peer);
@@ -408,7 +414,8 @@ void Peers::on_clock_offset(MemberId member, int64_t offset_ms) {
            "the clock of a member differs from this one's, so tokens and certificates may be refused",
            {{kPeerField, member},
             {offset_ms > 0 ? "ahead-ms" : "behind-ms", std::abs(offset_ms)},
-            {"action", "synchronize the clocks, for example with NTP"}});
+            {"action", "synchronize the clocks, for example with NTP"},
+            telemetry::etcd_phrase("prober found high clock drift")});
 }
 
 void Peers::send(raft::Envelope envelope) {

@@ -31,6 +31,7 @@ TEST_F(HandOverTest, ALeaderWhoseLogStallsHandsOver) {
   ASSERT_FALSE(somebody_else_leads(9 * kSecond / 10)) << "below the election timeout";
   ASSERT_TRUE(somebody_else_leads(kSecond)) << rig.logs();
   EXPECT_NE(rig.logs().find("is stalled; transferring leadership"), std::string::npos);
+  EXPECT_NE(rig.logs().find("leadership transfer starting"), std::string::npos);
   ASSERT_TRUE(put(other, "key", "after")) << last_text;
   EXPECT_LT(rig.time.now(), began + 2 * kSecond);
 

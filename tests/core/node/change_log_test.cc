@@ -34,7 +34,8 @@ TEST_F(ChangeLog, NamesAlarmsAndCompactions) {
     call("/etcdserverpb.Maintenance/Alarm",
          api::AlarmRequest{.action = action, .memberID = 0xab, .alarm = api::AlarmType::kNoSpace});
   }
-  EXPECT_TRUE(says(R"(alarm raised{"alarm":"NOSPACE","member-id":"ab"})"));
+  EXPECT_TRUE(says(R"(alarm raised{"alarm":"NOSPACE","member-id":"ab",)"
+                   R"("etcd-msg":"message exceeded backend quota; raising alarm"})"));
   EXPECT_TRUE(says(R"(alarm disarmed{"alarm":"NOSPACE","member-id":"ab"})"));
   call("/etcdserverpb.KV/Compact", api::CompactionRequest{.revision = 3, .physical = true});
   EXPECT_TRUE(says(R"(finished scheduled compaction{"compact-revision":3})"));

@@ -250,6 +250,7 @@ TEST_F(BadDisk, APauseOfTheProcessIsNotChargedToTheDiskButASlowSyncIs) {
   EXPECT_EQ(put(channel, "key"), "");
   delay_disk(0, "wal", {});
   EXPECT_TRUE(logs(0, kSlow));
+  EXPECT_TRUE(logs(0, R"("etcd-msg":"slow fdatasync")"));
 }
 
 }  // namespace

@@ -315,6 +315,7 @@ TEST_F(Mistakes, ASingleMemberWithABadBlockKeepsServingBesideALearner) {
   ASSERT_EQ(cluster_->announce({}, true), "");
   member(1).launch();
   ASSERT_TRUE(logs(0, "a snapshot for a member failed"));
+  EXPECT_TRUE(logs(0, R"("etcd-msg":"failed to send database snapshot")"));
   ASSERT_EQ(put(member(0).connect(), "later"), "");
   EXPECT_TRUE(ctl(member(0), "get key0") == "key0\n" + values[0] + "\n");
   for (const std::string& line : split_lines(ctl(member(0), "member list"))) {

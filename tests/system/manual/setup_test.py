@@ -639,6 +639,7 @@ class PlainCluster(ShellTest):
         self.assertNotIn("clock", n1.log())
         n3.start()
         wait_for(lambda: "behind-ms" in n1.log() and n3.log().count("ahead-ms") == 2, "the warnings")
+        self.assertIn('"etcd-msg":"prober found high clock drift"', n1.log())
         status = self.site.ctl([n1], "status", check=False)
         self.assertEqual(re.findall(r"clock of (\w+) is (?:39.|400) s (\w+)", status), [("n3", "behind")])
 

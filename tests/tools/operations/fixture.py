@@ -9,7 +9,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "tests/support/python"))
-from cluster import Cluster, wait_until  # noqa: E402, F401
+from cluster import Cluster, free_ports, wait_until  # noqa: E402, F401
 
 BUILD = Path(sys.argv.pop(1)).resolve()
 SECONDS = 60
@@ -23,6 +23,13 @@ class ClusterTest(unittest.TestCase):
         self.folder = Path(self.cluster.folder)
         self.environment = {**os.environ, "XDG_STATE_HOME": f"{self.folder}/state", "ETCDCTL_COMMAND_TIMEOUT": "30s"}
         return list(self.cluster.members)
+
+    def leader_and_followers(self):
+        def find_leader():
+            return next((member for member in self.cluster.members
+                         if "\netcd_server_is_leader 1\n" in member.get("/metrics")[2]), None)
+        leader = wait_until(find_leader, "a leader")
+        return [leader, *(member for member in self.cluster.members if member is not leader)]
 
     def spawn(self, line, at=None):
         endpoints = ",".join(member.urls["client"] for member in at or self.cluster.members[:1])

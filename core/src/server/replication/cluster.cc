@@ -5,6 +5,7 @@
 
 #include "api/ids.h"
 #include "peer/methods.h"
+#include "telemetry/etcd_phrase.h"
 #include "telemetry/log.h"
 
 namespace quorate::server {
@@ -14,6 +15,8 @@ constexpr uint64_t kMillisecond = 1'000'000;
 constexpr uint64_t kTickNs = Cluster::kTickMs * kMillisecond;
 // Ticks made up for when the loop was late. A longer stop is no silence of the others.
 constexpr uint64_t kMaxTicks = 5;
+
+constexpr char kTransferPhrase[] = "leadership transfer starting";
 
 api::RpcError timeout() { return api::rpc_error(api::Error::kTimeout); }
 
@@ -213,7 +216,7 @@ void Cluster::watch_disk() {
            stalls ? parts_.health.disks().slowest().name + " is stalled; transferring leadership"
            : parts_.health.facts().directory_is_lost ? "the data directory is gone; transferring leadership"
                                                      : "the disk is full; transferring leadership",
-           {{"transferee-member-id", target}});
+           {{"transferee-member-id", target}, telemetry::etcd_phrase(kTransferPhrase)});
   parts_.raft.transfer_leadership(target);
   parts_.scheduler.schedule();
 }
@@ -227,7 +230,7 @@ void Cluster::watch_priorities() {
   if (!target || !transfer(target, now_ns(), [](bool) {})) return;
   preference.on_transfer(target);
   log_info(parts_.runtime.log, "a member with a higher priority is healthy; transferring leadership",
-           {{"transferee-member-id", target}});
+           {{"transferee-member-id", target}, telemetry::etcd_phrase(kTransferPhrase)});
 }
 
 void Cluster::watch_commits() {
@@ -339,13 +342,23 @@ bool Cluster::on_request(peer::Request request, peer::Answer answer) {
 
 void Cluster::log_leader(const raft::SoftState& role) {
   const Term term = role.leader ? role.term : Term();
-  if (std::exchange(logged_term_, term) == term) return;
+  const Term logged_term = std::exchange(logged_term_, term);
+  if (logged_term == term) return;
+  const std::string self = api::to_hex(parts_.membership.self), last = api::to_hex(leader_.value);
+  const std::string node = "raft.node: " + self, at_term = " at term " + std::to_string(role.term.value);
   if (!role.leader)
     return log_info(parts_.runtime.log, "this member has no leader",
-                    {{"last-leader-member-id", leader_}, {"term", role.term}});
+                    {{"last-leader-member-id", leader_},
+                     {"term", role.term},
+                     telemetry::etcd_phrase(node + " lost leader " + last + at_term)});
   const bool own = role.leader.value == parts_.membership.self;
+  // Like etcd, a member that goes from one leader straight to another reports a change and no election.
+  const bool is_change = logged_term != Term() && role.leader != leader_;
+  const std::string phrase = (own ? self + " became leader" + at_term + "; " : "") + node +
+                             (is_change ? " changed leader from " + last + " to " : " elected leader ") +
+                             api::to_hex(role.leader.value) + at_term;
   log_info(parts_.runtime.log, own ? "this member became the leader" : "a leader was elected",
-           {{"leader-member-id", role.leader}, {"term", role.term}});
+           {{"leader-member-id", role.leader}, {"term", role.term}, telemetry::etcd_phrase(phrase)});
 }
 
 void Cluster::on_role(const raft::SoftState& role) {

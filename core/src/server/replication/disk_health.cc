@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "telemetry/etcd_phrase.h"
 #include "telemetry/log.h"
 
 namespace quorate::server {
@@ -104,7 +105,9 @@ void DiskHealth::log_change(Disk& disk) const {
   if (std::exchange(disk.is_logged, is_slow) == is_slow) return;
   if (!is_slow) return log_info(log_, disk.name + " is fast again");
   log_warn(log_, disk.name + " is slow or hangs",
-           {{"waited-ms", disk.delay_ns / kNsPerMs}, {"action", "check the device, and what else uses it"}});
+           {{"waited-ms", disk.delay_ns / kNsPerMs},
+            {"action", "check the device, and what else uses it"},
+            telemetry::etcd_phrase(&disk == &wal_ ? "slow fdatasync" : "")});
 }
 
 void DiskHealth::on_report(MemberId member, Report report, uint64_t now_ns) {

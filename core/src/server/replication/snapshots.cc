@@ -12,6 +12,7 @@
 #include "server/state/members_record.h"
 #include "snapshot/request.h"
 #include "snapshot/source.h"
+#include "telemetry/etcd_phrase.h"
 #include "telemetry/log.h"
 
 namespace quorate::server {
@@ -213,7 +214,9 @@ void Snapshots::Outgoing::serve(MemberId from, uint64_t number, peer::Answer ans
   members_[from].seen_ns = now();
   if (!std::exchange(members_[from].fetches, true))
     log_info(runtime_.log, "sending a snapshot to a member",
-             {{"remote-peer-id", from}, {"index", meta_.index}});
+             {{"remote-peer-id", from},
+              {"index", meta_.index},
+              telemetry::etcd_phrase("sending database snapshot")});
   const auto waiting = [&](const auto& calls) {
     return std::count_if(calls.begin(), calls.end(), [&](const Call& call) { return call.from == from; });
   };
@@ -308,7 +311,9 @@ void Snapshots::Outgoing::end(const Status& why) {
     if (!state.has_all) ++owner_.sent_[member].failed;
     if (!why.ok() && owner_.is_warning_due(member))
       log_warn(owner_.runtime_.log, "a snapshot for a member failed",
-               {{"remote-peer-id", member}, {"detail", why.text()}});
+               {{"remote-peer-id", member},
+                {"detail", why.text()},
+                telemetry::etcd_phrase("failed to send database snapshot")});
     owner_.refuse(member);
   }
 }
@@ -426,7 +431,9 @@ void Snapshots::fetch(const raft::SnapshotOffer& offer) {
   runtime_.executor->cancel(std::exchange(pause_timer_, 0));
   if (incoming_) std::exchange(incoming_, nullptr)->cancel();
   log_info(runtime_.log, "fetching a snapshot from a member",
-           {{"remote-peer-id", offer.from}, {"index", offer.snapshot.index}});
+           {{"remote-peer-id", offer.from},
+            {"index", offer.snapshot.index},
+            telemetry::etcd_phrase("receiving database snapshot")});
   fetch_began_ns_ = runtime_.executor->clock().monotonic_ns();
   received_.try_emplace(offer.from);
   incoming_ = std::make_shared<SnapshotFetch>(
@@ -456,7 +463,9 @@ void Snapshots::fetched(const Status& status, Received received) {
     failures_ = 0;
     no_room_for_ = Index();
     log_info(runtime_.log, "a snapshot has arrived",
-             {{"remote-peer-id", of.from}, {"detail", received.directory}});
+             {{"remote-peer-id", of.from},
+              {"detail", received.directory},
+              telemetry::etcd_phrase("received and saved database snapshot")});
     return hooks_.install(std::move(received));
   }
   log_warn(runtime_.log, "a snapshot could not be fetched",

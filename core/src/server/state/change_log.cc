@@ -3,6 +3,7 @@
 #include "api/messages.h"
 #include "raft/config.h"
 #include "server/state/entry.h"
+#include "telemetry/etcd_phrase.h"
 #include "telemetry/log.h"
 #include "wire/codec.h"
 
@@ -17,8 +18,11 @@ void log_alarms(Log& log, std::string_view request, const Outcome& outcome) {
   if (!raised && asked.action != api::AlarmRequest::AlarmAction::kDeactivate) return;
   for (const Alarms::Alarm& alarm : outcome.alarms) {
     const std::string_view name = wire::kEnumTable<api::AlarmType>->name_of(static_cast<int32_t>(alarm.type));
+    const bool is_over_quota = raised && alarm.type == api::AlarmType::kNoSpace;
     log_at(&log, raised ? LogLevel::kWarn : LogLevel::kInfo, raised ? "alarm raised" : "alarm disarmed",
-           {{"alarm", name}, {"member-id", MemberId(alarm.member)}});
+           {{"alarm", name},
+            {"member-id", MemberId(alarm.member)},
+            telemetry::etcd_phrase(is_over_quota ? "message exceeded backend quota; raising alarm" : "")});
   }
 }
 
