@@ -199,9 +199,10 @@ class Member {
       executor_->post([this, limits = std::move(limits)]() mutable { node_->set_limits(std::move(limits)); });
     });
     net_->serve(node_.get());
-    add_http_routes(&router_, config_, node_.get(), executor_.get(),
-                    HostMetrics(&parts_.plugins, auth_.get(), parts_.channel.get(),
-                                parts_.source.channel().get(), net_.get(), &parts_.limits_file));
+    add_http_routes(
+        &router_, config_, node_.get(), executor_.get(),
+        HostMetrics(&parts_.plugins, auth_.get(), parts_.channel.get(), parts_.source.channel().get(),
+                    net_.get(), &parts_.limits_file, parts_.plugin_config.peer_transport));
     dialer_->use(net_.get());
     shutdown_.emplace(
         Shutdown::Parts{config_.node, *parts_.log, *executor_, *net_, *node_, [this] { stop_dialing(); }});

@@ -91,13 +91,15 @@ void write_buffers(const Net& net, MetricsWriter* out) {
 }  // namespace
 
 HostMetrics::HostMetrics(const Plugins* plugins, const HostAuthBackend* auth, plugin::Channel* channel,
-                         plugin::Channel* to_source, const Net* net, const LimitsFile* limits)
+                         plugin::Channel* to_source, const Net* net, const LimitsFile* limits,
+                         std::string peer_transport)
     : plugins_(plugins),
       auth_(auth),
       channel_(channel),
       to_source_(to_source),
       net_(net),
       limits_(limits),
+      peer_transport_(std::move(peer_transport)),
       start_unix_s_(start_time()) {}
 
 void HostMetrics::write(MetricsWriter* out) {
@@ -118,6 +120,8 @@ void HostMetrics::write(MetricsWriter* out) {
     out->gauge("quorate_plugin_info", "1 for each loaded plugin.", 1,
                {{"plugin", full_plugin_name(info.kind, info.name)}, {"version", info.version}});
   }
+  out->gauge("quorate_peer_transport_info", "1 for the transport with which this member calls the others.", 1,
+             {{"plugin", peer_transport_}});
   for (const auto& [name, seconds] : auth_->oldest_call_seconds())
     out->gauge("quorate_auth_plugin_call_seconds", "The age of a plugin's oldest unfinished call.", seconds,
                {{"plugin", name}});

@@ -1,4 +1,5 @@
 """quoratectl on a cluster whose members change."""
+import json
 import shutil
 import subprocess
 import time
@@ -33,6 +34,26 @@ class Members(ClusterTest):
         url = founder.urls["peer"]
         return self.ctl(f"snapshot restore x.db --data-dir=restored --name=m0 --initial-cluster=m0={url} "
                         f"--initial-advertise-peer-urls={url}")
+
+    def test_status_follows_the_move_of_peers_to_tcp(self):
+        m0, m1 = self.start(2)
+        self.assertNotIn("Peer transport", self.ctl("status"))
+        transports = "".join(f'[[transport]]\nplugin = "transport-{name}"\n' for name in ("grpc", "http", "tcp"))
+
+        def restart(member, text):
+            member.kill()
+            (self.folder / f"{member.name}.toml").write_text(text)
+            member.start(f"--plugins={self.folder}/{member.name}.toml")
+            member.wait_for_log()
+
+        restart(m0, transports)
+        restart(m1, transports)
+        self.assertIn("\nPeer transport of m0, m1: transport-grpc\n", self.ctl("status"))
+        restart(m1, transports + '[peer]\ntransport = "transport-tcp"\n')
+        self.assertIn("\nPeer transport of m0: transport-grpc\nPeer transport of m1: transport-tcp\n",
+                      self.ctl("status"))
+        self.assertEqual([member["peerTransport"] for member in json.loads(self.ctl("status -w json"))["members"]],
+                         ["transport-grpc", "transport-tcp"])
 
     def test_a_continuous_backup_keeps_the_members(self):
         [m0] = self.start(1)

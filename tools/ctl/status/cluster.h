@@ -87,6 +87,7 @@ struct Report {
   std::map<std::string, uint64_t> longest_wait_s;  // of a call, by reason
   std::map<std::string, std::string> plugins;      // the version of each; empty: unknown
   std::map<std::string, uint64_t> plugin_call_s;   // the age of each auth plugin's oldest call
+  std::string peer_transport;                      // the plugin that it calls with; empty: unknown
   std::optional<uint64_t> leader_priority;
   // From the leader: the voters of higher priority, and why they do not lead.
   struct Preferred {

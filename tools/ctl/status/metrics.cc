@@ -189,6 +189,7 @@ Report parse_metrics(std::string_view text) {
     if (name == "quorate_plugin_info" && labels["plugin"].starts_with(kStorage))
       report.engine = labels["plugin"].substr(kStorage.size());
     if (name == "quorate_plugin_info") report.plugins[labels["plugin"]] = labels["version"];
+    if (name == "quorate_peer_transport_info") report.peer_transport = labels["plugin"];
     if (name == "quorate_auth_plugin_call_seconds") report.plugin_call_s[labels["plugin"]] = sample->value;
     if (name == "etcd_debugging_server_alarms" && sample->value != 0)
       report.alarms.insert({to_uint(labels["server_id"], 16).value_or(0), labels["alarm_type"]});

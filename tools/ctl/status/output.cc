@@ -84,6 +84,23 @@ std::string list_plugins(const Cluster& cluster) {
   return join(lines, "");
 }
 
+// Only where there is a choice: gRPC is the default, and HTTP cannot call members.
+std::string list_peer_transports(const Cluster& cluster) {
+  std::map<std::string, std::vector<std::string>> labels;
+  bool has_choice = false;
+  for (const Member& member : cluster.members) {
+    if (!member.report || member.report->peer_transport.empty()) continue;
+    labels[member.report->peer_transport].push_back(label_of(member));
+    for (const auto& [name, version] : member.report->plugins)
+      has_choice |= name.starts_with("transport-") && name != "transport-grpc" && name != "transport-http";
+  }
+  if (!has_choice) return "";
+  std::string text;
+  for (const auto& [transport, members] : labels)
+    text += join({"Peer transport of ", join(members, ", "), ": ", printable(transport), "\n"}, "");
+  return text;
+}
+
 // A promoted standby works like any other cluster, and gets no line.
 std::string describe_standby(const Cluster& cluster) {
   const StandbyReport* standby = standby_of(cluster);
@@ -130,6 +147,7 @@ std::string member_json(const Cluster& cluster, const Member& member) {
                  {"apiVersion", text_or_null(report.api_version)},
                  {"engine", text_or_null(report.engine)},
                  {"plugins", plugins.empty() ? kNull : object(plugins)},
+                 {"peerTransport", text_or_null(report.peer_transport)},
                  {"lag", number(lag_of(cluster, report))},
                  {"usedBytes", number(report.used)},
                  {"quotaBytes", report.quota == 0 ? kNull : to_string(report.quota)},
@@ -152,7 +170,8 @@ std::string to_text(const Cluster& cluster, const std::vector<Finding>& findings
   for (const Member& member : cluster.members) rows.push_back(row_of(cluster, member));
   Row header = {"NAME", "ID", "ROLE", "VERSION", "ENGINE", "LAG", "SIZE / QUOTA", "ALARMS", "CERT EXPIRY"};
   if (has_priorities(cluster)) header.emplace_back("PRIORITY");
-  std::string text = format_table(header, rows) + list_plugins(cluster) + describe_standby(cluster);
+  std::string text = format_table(header, rows) + list_plugins(cluster) + list_peer_transports(cluster) +
+                     describe_standby(cluster);
   if (findings.empty()) text += "Nothing needs attention.\n";
   for (const Finding& finding : findings)
     text.append(finding.is_error ? "Error: " : "Warning: ").append(finding.text).append("\n");
