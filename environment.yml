@@ -29,6 +29,7 @@ dependencies:
   - libgrpc
   - libmicrohttpd
   - libprotobuf
+  - libzip
   - nlohmann_json
   - yaml
   - zstd

@@ -5,6 +5,7 @@ quorate_need("libcurl and libmicrohttpd" TARGET quorate_tools_common)
 quorate_need_package(nlohmann_json 3)
 quorate_need_library(QUORATE_ZSTD zstd)
 quorate_need_library(QUORATE_LIBYAML yaml)
+quorate_need_library(QUORATE_LIBZIP zip)
 
 # The library holds everything but main(), so that tests link what the program runs.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
@@ -14,7 +15,7 @@ target_include_directories(quorate_ctl PUBLIC ${PROJECT_SOURCE_DIR})
 set_property(SOURCE commands.cc main.cc
   PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_tools_common quorate_host_offline quorate_console
-  nlohmann_json::nlohmann_json ${QUORATE_ZSTD} ${QUORATE_LIBYAML})
+  nlohmann_json::nlohmann_json ${QUORATE_ZSTD} ${QUORATE_LIBYAML} ${QUORATE_LIBZIP})
 quorate_optimise_less(quorate_ctl)
 # `setup` writes the alert rules, because Prometheus's machine need not have our package.
 set(rules_file ${PROJECT_SOURCE_DIR}/packaging/helm/prometheus-alerts.yml)

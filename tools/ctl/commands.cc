@@ -6,6 +6,7 @@
 
 #include "quorate/options.h"
 #include "tools/ctl/archive/commands.h"
+#include "tools/ctl/bundle/command.h"
 #include "tools/ctl/console/command.h"
 #include "tools/ctl/du_command.h"
 #include "tools/ctl/help.h"
@@ -47,8 +48,8 @@ Command lenient(Command command) {
   return command;
 }
 
-// For a command that release 0.2.0 lacks (generation 1), 0.3.0 too (2), 0.4.0 too (3), 0.6.0 too (4) or
-// 0.7.0 too (5), so that the abbreviations in scripts keep their meaning.
+// For a command that release 0.2.0 lacks (generation 1), 0.3.0 too (2), 0.4.0 too (3), 0.6.0 too (4),
+// 0.7.0 too (5) or 0.9.0 too (6), so that the abbreviations in scripts keep their meaning.
 Command added(Command command, int generation = 1) {
   command.generation = generation;
   return command;
@@ -199,6 +200,7 @@ std::vector<Command> cluster_commands() {
      "quoratectl --endpoints=10.0.0.1:2379 status -w json", {}, status::run}),
     added(du_command()),
     added(top_command(), 2),
+    added(bundle::command(), 6),
     added(console::command()),
 
     {"member", "", 0, 0, "List and change the members of the cluster"},

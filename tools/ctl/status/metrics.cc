@@ -1,7 +1,6 @@
 #include "tools/ctl/status/metrics.h"
 
 #include <charconv>
-#include <map>
 #include <memory>
 
 #include "client/internal/address.h"
@@ -14,36 +13,6 @@ namespace {
 
 constexpr size_t kMaxPageBytes = 16 << 20;
 constexpr int64_t kLongestNotice = int64_t{14} * 86400;
-
-struct Sample {
-  std::string_view name;
-  std::map<std::string, std::string> labels;
-  uint64_t value = 0;  // a negative one counts as 0
-  double exact = 0;
-};
-
-// NAME{LABEL="VALUE",...} NUMBER
-std::optional<Sample> parse_sample(std::string_view line) {
-  Sample sample;
-  sample.name = line.substr(0, line.find_first_of("{ "));
-  line.remove_prefix(sample.name.size());
-  while (line.starts_with('{') || line.starts_with(',')) {
-    const size_t equals = line.find('=');
-    if (equals == line.npos) return std::nullopt;
-    const std::string label(line.substr(1, equals - 1));
-    line.remove_prefix(equals + 1);
-    const std::optional<std::string> value = take_quoted(&line);
-    if (!value) return std::nullopt;
-    sample.labels[label] = *value;
-  }
-  if (line.starts_with('}')) line.remove_prefix(1);
-  line = trim(line);
-  double number = 0;
-  if (std::from_chars(line.data(), line.data() + line.size(), number).ec != std::errc()) return std::nullopt;
-  if (number > -0x1p63 && number < 0x1p63) sample.exact = number;
-  if (sample.exact > 0) sample.value = static_cast<uint64_t>(sample.exact);
-  return sample;
-}
 
 // The expiries in a member's metrics.
 class ExpiryReader {
@@ -159,10 +128,15 @@ Page fetch_page(const std::string& endpoint, const client::Options& options) {
   if (!address.ok()) {
     page.error = address.status().message;
   } else {
+    const auto deadline = std::chrono::steady_clock::now() + options.request_timeout;
     page = get(endpoint, *address, options, CURL_HTTP_VERSION_2TLS);
     // A member without transport-http speaks only HTTP/2, which a plain connection cannot negotiate.
     if (!page.error.empty() && !page.timed_out && !address->tls) {
-      Page second = get(endpoint, *address, options, CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
+      client::Options rest = options;
+      rest.request_timeout =
+          std::max(std::chrono::ceil<client::Duration>(deadline - std::chrono::steady_clock::now()),
+                   client::Duration(1));
+      Page second = get(endpoint, *address, rest, CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
       if (second.error.empty()) page = std::move(second);
     }
   }
@@ -170,6 +144,33 @@ Page fetch_page(const std::string& endpoint, const client::Options& options) {
 }
 
 }  // namespace
+
+// NAME{LABEL="VALUE",...} NUMBER
+std::optional<Sample> parse_sample(std::string_view line) {
+  if (line.starts_with('#')) return std::nullopt;
+  Sample sample;
+  sample.name = line.substr(0, line.find_first_of("{ "));
+  line.remove_prefix(sample.name.size());
+  while (line.starts_with('{') || line.starts_with(',')) {
+    const size_t equals = line.find('=');
+    if (equals == line.npos) return std::nullopt;
+    const std::string label(line.substr(1, equals - 1));
+    line.remove_prefix(equals + 1);
+    const std::optional<std::string> value = take_quoted(&line);
+    if (!value) return std::nullopt;
+    sample.labels[label] = *value;
+  }
+  if (line.starts_with('}')) line.remove_prefix(1);
+  line = trim(line);
+  double number = 0;
+  const auto [end, error] =
+      std::from_chars(line.data() + (line.starts_with("+Inf") ? 1 : 0), line.data() + line.size(), number);
+  if (error != std::errc()) return std::nullopt;
+  sample.number = {line.data(), end};
+  if (number > -0x1p63 && number < 0x1p63) sample.exact = number;
+  if (sample.exact > 0) sample.value = static_cast<uint64_t>(sample.exact);
+  return sample;
+}
 
 Report parse_metrics(std::string_view text) {
   constexpr std::string_view kStorage = "storage-";
@@ -240,9 +241,11 @@ Report parse_metrics(std::string_view text) {
   return report;
 }
 
-Report fetch_metrics(const std::string& endpoint, const client::Options& options) {
+Report fetch_metrics(const std::string& endpoint, const client::Options& options,
+                     const MetricsFilter& filter) {
   const Page page = fetch_page(endpoint, options);
-  Report report = parse_metrics(page.error.empty() ? page.body : "");
+  Report report;
+  if (page.error.empty()) report = parse_metrics(filter ? filter(page.body) : page.body);
   if (report.id == 0) report.metrics_error = page.error.empty() ? "the page names no member" : page.error;
   if (page.expiry) report.tls.expiries.push_back(*page.expiry);
   return report;

@@ -1,6 +1,9 @@
 // A member's /metrics, which have what its Status response lacks, and which need no login.
 #pragma once
 
+#include <functional>
+#include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -9,12 +12,27 @@
 
 namespace quorate::ctl::status {
 
+// One line of Prometheus' text format. The views point into that line.
+struct Sample {
+  std::string_view name;
+  std::map<std::string, std::string> labels;
+  std::string_view number;  // as it is written
+  uint64_t value = 0;       // a negative one counts as 0
+  double exact = 0;
+};
+// Returns nothing for a comment, and for a malformed line.
+std::optional<Sample> parse_sample(std::string_view line);
+
+// [thread-safe] Rewrites a page before it is read. An empty function leaves the page as it is.
+using MetricsFilter = std::function<std::string(std::string_view page)>;
+
 // Reads Prometheus' text format. Skips malformed lines. The ID is 0 unless the text is a member's.
 Report parse_metrics(std::string_view text);
 
 // [thread-safe] Fetches and reads them, with the TLS settings and the request timeout of `options`. After a
 // failure, the report has `metrics_error`, and may have the expiry of the server's certificate.
-Report fetch_metrics(const std::string& endpoint, const client::Options& options);
+Report fetch_metrics(const std::string& endpoint, const client::Options& options,
+                     const MetricsFilter& filter = {});
 // [thread-safe] The same page as it is. Empty after a failure, which `*error` describes.
 std::string fetch_metrics_text(const std::string& endpoint, const client::Options& options,
                                std::string* error = nullptr);

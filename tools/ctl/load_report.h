@@ -1,0 +1,21 @@
+// The load report as text and as JSON. docs/reference/load.md describes both. No I/O.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "inspect.pb.h"
+
+namespace quorate::ctl {
+
+// The names of LoadRequest.Order's values, in their order.
+inline constexpr std::string_view kLoadOrders =
+    "load calls reads writes bytes scanned watches events leases wait limited behind";
+
+// Drops columns, but not that of `order`, until the lines fit into `width`. A width of 0 keeps all.
+std::string load_text(const quoratepb::LoadResponse& response, quoratepb::LoadRequest::Order order,
+                      size_t width);
+// Returns one line, without its end.
+std::string load_json(const quoratepb::LoadResponse& response);
+
+}  // namespace quorate::ctl
