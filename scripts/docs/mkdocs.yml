@@ -77,6 +77,7 @@ nav:
           - docs/operate/load.md
       - Repair:
           - docs/operate/runbooks.md
+          - docs/operate/client-errors.md
           - docs/operate/troubleshooting.md
           - docs/operate/damaged-data.md
           - docs/operate/recovery.md

@@ -13,13 +13,15 @@
   const wordsOf = (text) => text.toLowerCase().match(/[\p{L}\p{N}_]+/gu) ?? [];
 
   // A flag must occur as a whole; its words only order and highlight the results. A name with hyphens or an error needs
-  // all of its words. An error's prefixes, such as "etcdserver:", are left out, as they are in the manual.
+  // all of its words. An error's prefixes, such as "etcdserver:" or gRPC's "rpc error: code = X desc =", are left out, as
+  // they are in the manual, and its numbers may differ.
   function rewrite(query) {
     const flag = /^\s*--([a-z0-9]+(?:-[a-z0-9]+)+)-?(?:=\S*)?\s*$/.exec(query)?.[1];
     if (flag) return `${wordsOf(flag).join(" ")} +${flag.replaceAll("-", "_")}`;
     if (!/[-:+"]/.test(query)) return wordsOf(query).join(" ");
-    const words = wordsOf(query.replace(/^\s*(?:\w+: +)+(?=\S)/, ""));
-    return words.map((word) => (word.length > 3 && !STOP_WORDS.has(word) ? `+${word}` : word)).join(" ");
+    const words = wordsOf(query.replace(/^.*\bdesc = (?=\S)/, "").replace(/^\s*(?:\w+: +)+(?=\S)/, ""));
+    const isRequired = (word) => word.length > 3 && !STOP_WORDS.has(word) && !/^\d+$/.test(word);
+    return words.map((word) => (isRequired(word) ? `+${word}` : word)).join(" ");
   }
 
   const post = Worker.prototype.postMessage;

@@ -17,6 +17,7 @@ from browser import Browser
 
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "tests/support/python"))
+from client_errors_page import PATH, SECTIONS, errors_in  # noqa: E402
 from member import wait_until  # noqa: E402
 
 BUILD = Path(sys.argv.pop(1))
@@ -89,16 +90,23 @@ class Site(unittest.TestCase):
                                      ".flatMap((page) => [...page.querySelectorAll('a')].map((link) => link.href))")
             return [re.sub(r"\?[^#]*", "", link).removeprefix(self.url + "docs/") for link in links]
 
-        for query, section in {
+        errors = {error: f"{PATH[5:-3]}.html#{title.lower().replace(',', '').replace(' ', '-')}"
+                  for title in SECTIONS for error in errors_in(title)}
+        for query, section in [*errors.items(), *{
             "--cipher-suites": "operate/tls.html#restricting-cipher-suites-and-tls-versions",
             "--force-new-cluster": "operate/recovery.html#steps",
             "ETCD_SNAPSHOT_COUNT": "reference/flags.html#member",
             "QuorateQuorumLost": "operate/runbooks.html#quoratequorumlost",
             "etcdserver: mvcc: database space exceeded": "operate/troubleshooting.html#the-quota-is-exceeded",
+            "rpc error: code = DeadlineExceeded desc = context deadline exceeded":
+                "operate/client-errors.html#context-deadline-exceeded",
+            "grpc: received message larger than max (3000008 vs. 2097152)": "operate/client-errors.html#too-large",
             "no-spare": "reference/findings.html#no-spare",
-        }.items():
+        }.items()]:
+            browser.type(".md-search__input", "zzzzzz")  # so that no earlier result counts
+            wait_until(lambda: not first_results(), "the results to vanish", 90)
             browser.type(".md-search__input", query)
-            wait_until(lambda: section in first_results(), f"the search for {query} to find {section}", 90, pause=0.2)
+            wait_until(lambda: section in first_results(), f"the search for {query} to find {section}", 90)
         self.assertEqual([url for url in browser.requests if not url.startswith((self.url, "data:"))], [])
 
 
