@@ -86,8 +86,8 @@ class Sampler {
     quoratepb::MemberResponse response;
     const client::Status status = call("/quoratepb.Inspect/Member", request, response);
     if (!status.ok() || !response.has_status())
-      *error =
-          "also not through another member (" + (status.ok() ? response.error() : describe(status)) + ")";
+      *error = "they cannot be fetched directly, or through another member (" +
+               (status.ok() ? response.error() : describe(status)) + ")";
     return response.metrics();
   }
 
@@ -116,7 +116,8 @@ void note_gaps_of(const Member& member, Facts* facts) {
   };
   if (!member.has_started()) return note("Everything of ", "it has not started");
   note("The status of ", member.report ? member.report->status_error : member.error);
-  if (!facts->start.contains(member.id)) return note("The metrics of ", "it was not asked");
+  if (!facts->start.contains(member.id))
+    return note("The metrics of ", member.id == 0 ? "it does not respond" : "there are too many members");
   const std::string &start = facts->start[member.id].error, &end = facts->end[member.id].error;
   if (start == end) return note("The metrics of ", start);
   note("The first metrics of ", start);
