@@ -231,6 +231,25 @@ class Faults(Bundles):
         self.assertIn(source.urls["client"].removeprefix("http://"), files["summary.txt"])
         self.assertEqual(self.leaks(files), set())
 
+    def test_a_standby_hides_the_user_that_its_source_refuses(self):
+        [source] = self.start(1)
+        user = f"{self.plant('user')}@{self.plant('domain')}"
+        for line in ("user add root:x", "user grant-role root root", f"user add {user}:y",
+                     f"user grant-role {user} root", "auth enable", "snapshot save source.db --user=root:x"):
+            self.ctl(line)
+        (self.folder / "password").write_text("y")
+        standby = self.enterContext(Cluster(f"{BUILD}/bin/quorate", 1, [
+            f"--restore-from={self.folder}/source.db", f"--standby-of={source.urls['client']}",
+            f"--standby-user={user}", f"--standby-password-file={self.folder}/password"]))
+        self.ctl("get a --user=root:x", standby.members)
+        self.ctl(f"user delete {user} --user=root:x")
+        self.environment.update(SHORT_TIMEOUTS)
+        wait_until(lambda: user in self.ctl("status --user=root:x", standby.members, code=None), "the refusal")
+        files = self.take("--user=root:x", standby.members)
+        self.assertEqual(self.leaks(files), set())
+        self.assertIn(f"{source.urls['client']}: cannot log in as ***: etcdserver: authentication failed",
+                      files["summary.txt"])
+
     def test_without_any_member_it_says_why(self):
         self.plan(1)
         self.environment.update(ETCDCTL_DIAL_TIMEOUT="1s")

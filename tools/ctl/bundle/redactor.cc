@@ -101,6 +101,13 @@ void Redactor::load(quoratepb::LoadResponse* report) {
 }
 
 std::string without_credentials(std::string text) {
+  // A standby names its --standby-user, once for each URL of its source. This comes first, since the name may
+  // hold an "@".
+  constexpr std::string_view kLogin = "cannot log in as ";
+  for (size_t login = text.find(kLogin); login != text.npos; login = text.find(kLogin, login + 1)) {
+    const size_t user = login + kLogin.size();
+    text.replace(user, text.find(": ", user) - user, "***");
+  }
   const size_t scheme = text.find("://");
   if (const size_t at = text.rfind('@'); at != text.npos && scheme < at)
     text.replace(scheme + 3, at - scheme - 3, "***");

@@ -35,7 +35,8 @@ class Redactor {
 };
 
 // Removes the user, the password and the query from the URLs in `text`. A password may hold any character, so
-// this removes everything between the first "://" and the last "@", even if several URLs lie there.
+// this removes everything between the first "://" and the last "@", even if several URLs lie there. It
+// also removes the user from a standby's report of a failed login.
 std::string without_credentials(std::string text);
 // Does that to every URL and error text.
 void remove_credentials(status::Cluster* cluster);
