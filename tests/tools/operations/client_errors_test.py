@@ -139,11 +139,14 @@ class Errors(TlsTest):
         self.tells("Revision", "get a -w fields")
         lease = self.ctl("lease grant 600").split()[1]
         self.tells("remaining", f"lease timetolive {lease}")
+        self.tells("already expired", f"lease timetolive {int(lease, 16) ^ 1:x}")
+        self.assertIn("a wrong ID is also `already expired`", SECTIONS["Lease not found"])
         self.ctl(f"lease revoke {lease}")
         self.meets("etcdserver: requested lease not found", f"put a b --lease={lease}")
         self.tells("already expired", f"lease timetolive {lease}")
         self.meets("etcdserver: request is too large", "put a", "x" * 1_800_000)
-        self.tells("request is too large", "put a", "x" * 1_800_000)
+        self.assertIn("`quoratectl put size-check < FILE`", SECTIONS["Too large"], "it must overwrite no real key")
+        self.tells("request is too large", "put size-check", "x" * 1_800_000)
         self.meets("trying to send message larger than max", "put a", "x" * 3_000_000)
         self.tells("trying to send", "put a", "x" * 3_000_000)
         self.meets("grpc: received message larger than max", "put a --max-request-bytes=9000000", "x" * 3_000_000,
