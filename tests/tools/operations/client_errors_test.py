@@ -5,7 +5,7 @@ import subprocess
 import time
 import unittest
 
-from fixture import BUILD, SECONDS, free_ports
+from fixture import BUILD, SECONDS, free_ports, wait_until
 from tls_fixture import TlsTest
 
 from client_errors_page import SECTIONS, errors_in
@@ -84,6 +84,22 @@ class Errors(TlsTest):
         member.process.send_signal(signal.SIGSTOP)
         self.meets("context deadline exceeded", f"get a {BRIEF}")
         self.tells("no response", f"status {BRIEF}")
+
+    @covers("The connection was lost during a call")
+    def test_a_member_that_dies(self):
+        """The writes wait for a frozen follower."""
+        self.start_plain(2, "--election-timeout=5000")
+        leader, follower = self.leader_and_followers()
+        follower.process.send_signal(signal.SIGSTOP)
+        words = ["put", "a", "b", "--command-timeout=30s", f"--endpoints={leader.urls['client']}"]
+        clients = [self.enterContext(subprocess.Popen([program, *words], text=True, stderr=subprocess.PIPE))
+                   for program in (ETCDCTL, f"{BUILD}/bin/quoratectl")]
+        wait_until(lambda: "\netcd_server_proposals_pending 2\n" in leader.get("/metrics")[2], "both writes")
+        leader.kill()
+        for error, client in zip(errors_in(self.titles[0]), clients):
+            self.assertIn(error, client.communicate(timeout=SECONDS)[1])
+            self.met.add(error)
+        self.tells("Connection refused", f"status --endpoints={leader.urls['client']}")
 
     @covers("A certificate is unknown or not valid")
     def test_tls(self):
