@@ -17,10 +17,11 @@ foreach(kind storage transport auth)
   list(APPEND broken ${kind}-planted)
 endforeach()
 target_link_libraries(auth-planted PRIVATE OpenSSL::Crypto)
+quorate_add_plugin(storage-simple NO_INSTALL OUTPUT_DIRECTORY ${folder} SOURCES planted/simple.cc)
 quorate_add_plugin(auth-watched NO_INSTALL OUTPUT_DIRECTORY ${folder} SOURCES planted/watched_auth.cc)
 
 quorate_add_tests(conformance WAITS SHARDS 2 TIMEOUT 600 LIBRARIES quorate_check ${CMAKE_DL_LIBS}
-  DEPENDS quorate_node quorate-plugin-check transport-lines auth-sound auth-watched ${broken})
+  DEPENDS quorate_node quorate-plugin-check transport-lines auth-sound auth-watched storage-simple ${broken})
 set_property(SOURCE library_versions_test.cc PROPERTY COMPILE_DEFINITIONS QUORATE_CMAKE="${CMAKE_COMMAND}")
 # To write tables as earlier releases did.
 target_link_libraries(test_conformance PRIVATE ${LEVELDB_LIBRARY})

@@ -389,6 +389,7 @@ Names methods_of_plugins() {
     std::string interface;
     for (const std::string& line : test::split_lines(test::read_text(header.path()))) {
       if (line.starts_with("class ")) interface = line.substr(6, line.find(' ', 6) - 6);
+      if (interface.starts_with("Simple")) continue;  // These never cross the boundary.
       if (!line.starts_with("  virtual ") || line.starts_with("  virtual ~") ||
           of_the_host.contains(interface))
         continue;
