@@ -6,6 +6,7 @@
 #include "compare/comparison.h"
 #include "compare/disk.h"
 #include "compare/machine.h"
+#include "compare/ranking.h"
 #include "growth/growth.h"
 #include "json_output.h"
 #include "report/drawing.h"
@@ -52,12 +53,65 @@ TEST(Histogram, QuantilesAreWithinOnePercent) {
 TEST(Comparison, RatiosAreTakenWithinARound) {
   const Comparison comparison = two_servers("other");
   const Row row = comparison.rows(0).at(0);
-  EXPECT_EQ(row.values[0]->median, 200);
+  EXPECT_EQ(row.values[0]->center, 200);
   EXPECT_FALSE(row.ratios[0]);
   EXPECT_EQ(row.ratios[1]->min, 1.5);
+  EXPECT_DOUBLE_EQ(row.ratios[1]->center, std::cbrt(1.5 * 2 * 4));
   EXPECT_EQ(row.ratios[1]->median, 2);
   EXPECT_EQ(row.ratios[1]->max, 4);
-  EXPECT_NE(comparison.text().find("200 (100-400)  400 (300-800)  2.00x (1.50-4.00)"), std::string::npos);
+  EXPECT_NE(comparison.text().find("200 (100-400)  400 (300-800)  2.29x (1.50-4.00)"), std::string::npos);
+}
+
+// `rounds` has a figure for each of the servers a, b, c and so on. 0 stands for a run that failed.
+Comparison comparison_of(const std::vector<std::vector<double>>& rounds, const char* figure = "ops_per_s") {
+  Comparison comparison;
+  comparison.workloads = {{"put", "Puts", "put"}};
+  comparison.rounds = rounds.size();
+  for (size_t server = 0; server < rounds[0].size(); ++server) {
+    comparison.servers.push_back({std::string(1, static_cast<char>('a' + server))});
+    for (size_t round = 0; round < rounds.size(); ++round) {
+      Sample& sample = comparison.samples.emplace_back(Sample{0, server, round});
+      if (rounds[round][server] == 0)
+        sample.error = "it crashed";
+      else
+        sample.figures = {{figure, "", rounds[round][server]}};
+    }
+  }
+  return comparison;
+}
+
+TEST(Comparison, SwappingTheBaselineInvertsARatio) {
+  EXPECT_NE(comparison_of({{100, 54}, {100, 202}}).text().find("1.04x (0.540-2.02)"), std::string::npos);
+  EXPECT_NE(comparison_of({{54, 100}, {202, 100}}).text().find("0.957x (0.495-1.85)"), std::string::npos);
+}
+
+using Cells = std::vector<std::string>;
+
+TEST(Ranking, TellsGapsFromNoise) {
+  // The machine's speed doubles with each round. c beats a in all three, but by amounts that vary too much.
+  const Comparison comparison = comparison_of({{100, 300, 101}, {200, 610, 260}, {400, 1190, 410}});
+  EXPECT_EQ(ranking_of(comparison).table.at(1),
+            (Cells{"Throughput", "put", "b", "c 0.367x (clear)", "a 0.332x (noise)"}));
+  EXPECT_TRUE(comparison.text().starts_with("Ranking\n"));
+  EXPECT_EQ(ranking_of(comparison_of({{20, 10}}, "server_cpu_us")).table.at(1),
+            (Cells{"CPU time", "put", "b", "a 2.00x (untested)"}));
+  EXPECT_EQ(ranking_of(comparison_of({{5, 5}, {7, 7}})).table.at(1).back(), "b 1.00x (noise)");
+}
+
+TEST(Ranking, CountsOnlyRoundsThatAllItsServersHaveFinished) {
+  EXPECT_EQ(ranking_of(comparison_of({{100, 50, 0}, {0, 9000, 0}})).table.at(1),
+            (Cells{"Throughput", "put (!)", "a", "b 0.500x (untested)", "-"}));
+  EXPECT_TRUE(ranking_of(comparison_of({{100, 0}, {0, 100}})).table.empty());
+  EXPECT_TRUE(ranking_of(comparison_of({{100}, {100}})).table.empty());
+}
+
+TEST(Comparison, WarnsOfEnginesThatGotUnequalSharesOfTheReads) {
+  for (const double percent : {51, 85}) {
+    Comparison comparison = comparison_of({{percent, 92}}, "engine_lookups_percent");
+    comparison.check_engine_reads();
+    EXPECT_EQ(comparison.text().find("92 % of the look-ups reached the engines") != std::string::npos,
+              percent == 51);
+  }
 }
 
 TEST(Comparison, ARoundWhoseBaselineFailedHasNoRatio) {
@@ -65,7 +119,7 @@ TEST(Comparison, ARoundWhoseBaselineFailedHasNoRatio) {
   comparison.samples.push_back({0, 0, 3, {}, {}, {}, "it crashed"});
   comparison.samples.push_back({0, 1, 3, {{"ops_per_s", "Operations/s", 9000}}});
   const Row row = comparison.rows(0).at(0);
-  EXPECT_EQ(row.values[1]->median, 600);
+  EXPECT_EQ(row.values[1]->center, 600);
   EXPECT_EQ(row.ratios[1]->max, 4);
   EXPECT_NE(comparison.text().find("ERROR: base, round 4: it crashed"), std::string::npos);
 }
@@ -164,7 +218,7 @@ TEST(Comparison, WarnsOnlyOfReadsThatMissTheEngine) {
 TEST(Plots, ShowAbsoluteFiguresBesideRatios) {
   const std::string svg = to_svg(plots_of(two_servers("other")).at(0));
   for (const char* text :
-       {">Throughput (ratio to base)<", ">1.00× (200 ops/s)<", ">2.00× (400 ops/s)<", "url(#hatching-1)"})
+       {">Throughput (ratio to base)<", ">1.00× (200 ops/s)<", ">2.29× (400 ops/s)<", "url(#hatching-1)"})
     EXPECT_NE(svg.find(text), std::string::npos) << text;
   EXPECT_EQ(svg.find("Warning"), std::string::npos);
 }

@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "compare/ranking.h"
 #include "report/plots.h"
 
 // From embedded.cc.
@@ -41,12 +42,13 @@ Json timeline_json(const std::vector<Result::Interval>& timeline) {
   return json;
 }
 
-Json spreads_json(const std::vector<std::optional<Spread>>& spreads) {
+Json spreads_json(const std::vector<std::optional<Spread>>& spreads, bool are_ratios) {
   Json list = Json::array();
   for (const std::optional<Spread>& spread : spreads) {
     Json& json = list.emplace_back();
     if (!spread) continue;
     json["median"] = spread->median;
+    if (are_ratios && spread->min > 0) json["geometric_mean"] = spread->center;
     json["min"] = spread->min;
     json["max"] = spread->max;
   }
@@ -61,6 +63,8 @@ Json manifest(const Comparison& comparison) {
   json["finished_rounds"] = comparison.rounds_text();
   json["members"] = comparison.members;
   json["warnings"] = comparison.warnings_and_differences();
+  const Ranking ranking = ranking_of(comparison);
+  json["ranking"] = {{"table", ranking.table}, {"legend", ranking.legend}};
   json["data_profile"] = Json::array();
   for (const Figure& figure : comparison.user_data.profile)
     json["data_profile"].push_back({{"id", figure.id}, {"label", figure.label}, {"value", figure.value}});
@@ -80,8 +84,8 @@ Json manifest(const Comparison& comparison) {
       Json& figure = figures.emplace_back();
       figure["id"] = row.id;
       figure["label"] = row.label;
-      figure["values"] = spreads_json(row.values);
-      figure["ratios"] = spreads_json(row.ratios);
+      figure["values"] = spreads_json(row.values, false);
+      figure["ratios"] = spreads_json(row.ratios, true);
       figure["comparable"] = row.is_comparable;
     }
     for (const Sample& sample : comparison.samples) {

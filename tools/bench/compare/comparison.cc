@@ -1,5 +1,8 @@
 #include "compare/comparison.h"
 
+#include "compare/ranking.h"
+#include "report/warnings.h"
+
 namespace quorate::bench {
 namespace {
 
@@ -10,9 +13,19 @@ std::optional<Spread> spread_of(std::vector<double> values) {
                 values.back()};
 }
 
+// With the geometric mean, swapping the baseline inverts the ratio. Only positive ratios have one.
+std::optional<Spread> spread_of_ratios(const std::vector<double>& ratios) {
+  std::optional<Spread> spread = spread_of(ratios);
+  if (!spread || spread->min <= 0) return spread;
+  double sum = 0;
+  for (const double ratio : ratios) sum += std::log(ratio);
+  spread->center = std::clamp(std::exp(sum / static_cast<double>(ratios.size())), spread->min, spread->max);
+  return spread;
+}
+
 std::string with_range(const std::optional<Spread>& spread, const char* unit) {
   if (!spread) return "-";
-  std::string text = rounded(spread->median) + unit;
+  std::string text = rounded(spread->center) + unit;
   if (spread->min != spread->max)
     text += format(" (%s-%s)", rounded(spread->min).c_str(), rounded(spread->max).c_str());
   return text;
@@ -65,17 +78,24 @@ std::vector<std::string> Comparison::warnings_and_differences() const {
 }
 
 void Comparison::check_engine_reads() {
-  constexpr double kEnoughPercent = 10;
+  constexpr double kEnoughPercent = 10, kMaxGapPercent = 10;
   for (size_t workload = 0; workload < workloads.size(); ++workload) {
-    double least = kEnoughPercent;
+    std::vector<double> shares;
     for (const Row& row : rows(workload))
       for (const std::optional<Spread>& spread : row.values)
-        if (row.id == "engine_lookups_percent" && spread) least = std::min(least, spread->median);
+        if (row.id == "engine_lookups_percent" && spread) shares.push_back(spread->center);
+    if (shares.empty()) continue;
+    const auto [least, most] = std::ranges::minmax(shares);
     if (least < kEnoughPercent)
       workloads[workload].warnings.push_back(
           format("%.0f %% of the look-ups reached the engine, so these reads do not measure it; they need "
                  "--no-cache, and enough data (--scale)",
                  least));
+    else if (most - least > kMaxGapPercent)
+      workloads[workload].warnings.push_back(
+          format("from %.0f to %.0f %% of the look-ups reached the engines, so they did unequal work; even "
+                 "with --no-cache, recent writes are read from memory, so raise --scale",
+                 least, most));
   }
 }
 
@@ -170,7 +190,7 @@ std::vector<Row> Comparison::rows(size_t workload) const {
           ratios.push_back(value / base->second);
       }
       row.values.push_back(spread_of(own));
-      row.ratios.push_back(row.is_comparable ? spread_of(ratios) : std::nullopt);
+      row.ratios.push_back(row.is_comparable ? spread_of_ratios(ratios) : std::nullopt);
     }
   }
   return rows;
@@ -207,9 +227,15 @@ Table Comparison::profile_table() const {
 }
 
 std::string Comparison::text() const {
-  std::string out =
-      format("Median (lowest-highest) of %s round(s), %s. Ratios are to %s.\n", rounds_text().c_str(),
-             members == 0 ? "no server" : format("%zu member(s)", members).c_str(), servers[0].name.c_str());
+  std::string out;
+  if (const Ranking ranking = ranking_of(*this); !ranking.table.empty()) {
+    out = "Ranking\n" + aligned(ranking.table);
+    for (const std::string& line : wrapped(ranking.legend, 100)) out += format("  %s\n", line.c_str());
+    out += '\n';
+  }
+  out += format("Median (lowest-highest) of %s round(s), %s. Ratios are to %s, as geometric means.\n",
+                rounds_text().c_str(), members == 0 ? "no server" : format("%zu member(s)", members).c_str(),
+                servers[0].name.c_str());
   std::map<size_t, std::string> engines;
   for (const Sample& sample : samples)
     if (!sample.engine.empty()) engines[sample.server] = printable(sample.engine);

@@ -37,8 +37,10 @@ struct Sample {
   uint64_t put_bytes = 0;                    // of keys and values, after the preload
 };
 
+// One figure over the rounds.
 struct Spread {
-  double median, min, max;
+  double center, min, max;  // The center is the median of values, and the geometric mean of ratios.
+  double median = center;
 };
 
 // One figure of one workload, by server.
@@ -71,7 +73,7 @@ struct Comparison {
   void check_data_sizes();
   // Likewise: takes the ratios from the figures of disk space where a faster server has written more.
   void check_equal_work();
-  // Likewise: warns of workloads whose reads say nothing of the engine.
+  // Likewise: warns of workloads whose reads say nothing of the engine, or reach the engines unequally.
   void check_engine_reads();
 
   std::vector<std::string> warnings_and_differences() const;

@@ -47,7 +47,8 @@ class PlotList {
     plot.is_relative = overview.prefers_ratios && plot.servers.size() > 1;
     plot.value_label = format("%s (%s)", overview.quantity,
                               plot.is_relative ? ("ratio to " + plot.servers[0]).c_str() : overview.unit);
-    if (plot.is_relative && comparison_.rounds > 1) plot.caption += " Ratios are taken within each round.";
+    if (plot.is_relative && comparison_.rounds > 1)
+      plot.caption += " Ratios are geometric means of those within each round.";
     std::set<size_t> workloads;
     for (size_t i = 0; i < rows_.size(); ++i) {
       const Row* row = find(i, overview.figure);
@@ -73,7 +74,7 @@ class PlotList {
       const std::string load = setting.ends_with("=0") ? "no limit" : setting.substr(setting.find('=') + 1);
       for (Plot::Series& series : plot.series) {
         const std::optional<Spread>&x = rate->values[series.server], &y = latency->values[series.server];
-        if (x && y) series.points.push_back({x->median, *y, setting, load});
+        if (x && y) series.points.push_back({x->center, *y, setting, load});
       }
     }
     const bool sweeps_clients = comparison_.workloads[*workloads.begin()].point.starts_with("clients");
@@ -147,7 +148,7 @@ class PlotList {
     double puts = 0;
     for (const size_t workload : workloads)
       if (const Row* row = find(workload, "batch_puts"))
-        for (const std::optional<Spread>& spread : row->values) puts = spread ? spread->median : puts;
+        for (const std::optional<Spread>& spread : row->values) puts = spread ? spread->center : puts;
     if (puts > 0) plot.caption += format(" Puts are written and timed in batches of %.0f.", puts);
   }
   static void add_bars(Plot& plot, const std::string& group, const Row& row, const char* unit) {
@@ -156,9 +157,9 @@ class PlotList {
       const std::optional<Spread> ratio = series.server == 0 ? Spread{1, 1, 1} : row.ratios[series.server];
       const std::optional<Spread>& shown = plot.is_relative ? ratio : value;
       if (!value || !shown || !std::isfinite(shown->max)) continue;
-      std::string label = grouped(value->median);
+      std::string label = grouped(value->center);
       if (plot.is_relative)
-        label = format("%s× (%s %s)", rounded(shown->median).c_str(), label.c_str(), unit);
+        label = format("%s× (%s %s)", rounded(shown->center).c_str(), label.c_str(), unit);
       series.points.push_back({static_cast<double>(plot.groups.size()), *shown, group, label});
     }
     plot.groups.push_back(group);

@@ -67,7 +67,7 @@ class PlotDrawing {
   }
 
   void draw_bar(size_t server, const Plot::Point& point, const Axis& axis, double y) {
-    const double x = axis(point.y.median);
+    const double x = axis(point.y.center);
     if (has_bars_) draw_mark(server, point, svg_bar(server, {axis.from, y - 5.5, x - axis.from, 11}));
     if (point.y.min != point.y.max) {
       const std::string whisker =
@@ -93,20 +93,20 @@ class PlotDrawing {
     for (const Plot::Series& series : plot_.series) draw_line(series, x_of, y_of);
     for (const Plot::Series& series : plot_.series)
       for (const Plot::Point& point : series.points)
-        if (!point.label.empty()) draw_point_label(point.label, x_of(point.x), y_of(point.y.median));
+        if (!point.label.empty()) draw_point_label(point.label, x_of(point.x), y_of(point.y.center));
   }
 
   void draw_line(const Plot::Series& series, const Axis& x_of, const Axis& y_of) {
     std::string points;
     for (const Plot::Point& point : series.points)
-      points += format("%.1f,%.1f ", x_of(point.x), y_of(point.y.median));
+      points += format("%.1f,%.1f ", x_of(point.x), y_of(point.y.center));
     out_ += svg_line(series.server, points, series.is_faint);
     if (series.is_faint) return;
     // A timeline has too many points to mark each.
     const size_t step = plot_.kind == Plot::kTimelines ? 1 + series.points.size() / 8 : 1;
     for (size_t i = series.server % step; i < series.points.size(); i += step) {
       const Plot::Point& point = series.points[i];
-      const double x = x_of(point.x), y = y_of(point.y.median);
+      const double x = x_of(point.x), y = y_of(point.y.center);
       if (point.y.min != point.y.max)
         stroke(format("M%.1f %.1fh6h-3V%.1fh3h-6", x - 3, y_of(point.y.min), y_of(point.y.max)), kInk);
       draw_mark(series.server, point, svg_marker(series.server, x, y));
@@ -165,7 +165,7 @@ class PlotDrawing {
   // With a tooltip.
   void draw_mark(size_t server, const Plot::Point& point, const std::string& shape) {
     out_ += format("<g><title>%s, %s: %s</title>%s</g>\n", xml_text(plot_.servers[server]).c_str(),
-                   xml_text(point.note).c_str(), rounded(point.y.median).c_str(), shape.c_str());
+                   xml_text(point.note).c_str(), rounded(point.y.center).c_str(), shape.c_str());
   }
 
   void stroke(const std::string& path, const char* colour, double width = 1) {

@@ -1,5 +1,6 @@
 #include "report/tables.h"
 
+#include "compare/ranking.h"
 #include "report/warnings.h"
 
 namespace quorate::bench {
@@ -36,10 +37,17 @@ std::string markdown_text(const std::string& text) {
 
 std::vector<NamedTable> tables_of(const Comparison& comparison) {
   std::vector<NamedTable> tables;
-  tables.reserve(comparison.workloads.size() + 3);
+  tables.reserve(comparison.workloads.size() + 4);
   for (size_t i = 0; i < comparison.workloads.size(); ++i)
     tables.push_back(
         {comparison.workloads[i].name, comparison.table(i), warnings_about(comparison, {i}, true)});
+  if (const Ranking ranking = ranking_of(comparison); !ranking.table.empty()) {
+    std::set<size_t> all;
+    for (size_t i = 0; i < comparison.workloads.size(); ++i) all.insert(i);
+    std::vector<std::string> notes = warnings_about(comparison, all, false);
+    notes.insert(notes.begin(), ranking.legend);
+    tables.push_back({"ranking", ranking.table, notes});
+  }
   if (!comparison.user_data.profile.empty()) tables.push_back({"snapshot", comparison.profile_table()});
   Table servers = {{"Server", "Version", "Options in effect"}},
         machine(1, std::vector<std::string>{"Machine", ""});
