@@ -64,6 +64,19 @@ api::RpcError v2_denial(const ReplicatedState& state, const auth::Identity& iden
   return denial;
 }
 
+constexpr std::string_view kUnknownUser = "(unknown user)";
+
+// A plugin's reason may quote the name. The host has put "plugin NAME: " before it, and has turned each byte
+// that is not printable ASCII into a question mark.
+void hide_name(std::string name, std::string* cause) {
+  if (name.empty()) return;
+  std::ranges::replace_if(
+      name, [](char c) { return c < ' ' || c > '~'; }, '?');
+  for (size_t at = cause->find(": "); (at = cause->find(name, at)) != std::string::npos;
+       at += kUnknownUser.size())
+    cause->replace(at, name.size(), kUnknownUser);
+}
+
 }  // namespace
 
 struct Authorizer::Pending {
@@ -399,10 +412,15 @@ void Authorizer::on_failed(const Call& call, const plugin::Buffer& request, cons
   }
 }
 
-void Authorizer::on_login(const Call& call, Principal principal, const Denial& denial) {
-  // An unknown name may be a password that was typed into the wrong field.
-  if (denial && parts_.state.auth.find_user(principal.name) == nullptr) principal.name = "(unknown user)";
-  if (denial) warn(call, "a login failed", denial->text, principal.name);
+void Authorizer::on_login(const Call& call, Principal principal, const Denial& denial,
+                          std::string_view cause) {
+  if (denial) {
+    std::string logged_cause(cause);
+    // An unknown name may be a password that was typed into the wrong field.
+    if (parts_.state.auth.find_user(principal.name) == nullptr)
+      hide_name(std::exchange(principal.name, kUnknownUser), &logged_cause);
+    warn(call, "a login failed", denial->text, principal.name, logged_cause);
+  }
   if (AuthBackend* backend = parts_.env.host.auth; backend != nullptr && backend->audits())
     audit_login(*backend, call, principal, denial);
 }
@@ -434,7 +452,7 @@ void Authorizer::check_plugins() {
 
 // At most one line a second, since any client can cause them.
 void Authorizer::warn(const Call& call, std::string_view message, std::string_view reason,
-                      std::string_view user) {
+                      std::string_view user, std::string_view cause) {
   constexpr uint64_t kIntervalNs = 1'000'000'000;
   const uint64_t now = parts_.env.now_ns();
   if (now < next_warning_ns_) {
@@ -446,6 +464,7 @@ void Authorizer::warn(const Call& call, std::string_view message, std::string_vi
            {{"remote", call.remote()},
             LogField::if_present("user", clipped(user)),
             {"reason", reason},
+            LogField::if_present("cause", cause),
             {"suppressed", std::exchange(suppressed_warnings_, 0)}});
 }
 

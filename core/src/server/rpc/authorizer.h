@@ -87,7 +87,8 @@ class Authorizer {
   // ---- Records
   // An admitted request has failed, which may be by a later check.
   void on_failed(const Call& call, const plugin::Buffer& request, const api::RpcError& error);
-  void on_login(const Call& call, Principal principal, const Denial& denial);
+  // `cause` is a plugin's reason for the denial. It goes only to the log.
+  void on_login(const Call& call, Principal principal, const Denial& denial, std::string_view cause = {});
 
  private:
   struct Pending;
@@ -105,7 +106,8 @@ class Authorizer {
   Denial check(const Call& call, const auth::Access& access) const;
   Denial ask_plugins(const Call& call, api::MethodId method, const auth::Access& access);
   void audit(const Call& call, std::string_view request, const auth::Access& access, const Denial& denial);
-  void warn(const Call& call, std::string_view message, std::string_view reason, std::string_view user = {});
+  void warn(const Call& call, std::string_view message, std::string_view reason, std::string_view user = {},
+            std::string_view cause = {});
 
   const Parts parts_;
   uint64_t next_warning_ns_ = 0;

@@ -208,7 +208,8 @@ class Login : public std::enable_shared_from_this<Login> {
     if (principal.external && (status.ok() || is_wrong))
       context_.limits().logins.last_plugin_verdict_ns = context_.now_ns();
     // A wrong password counts even if the client has not waited for the response.
-    if (is_wrong) return refuse(api::rpc_error(Error::kAuthFailed));
+    if (is_wrong)
+      return refuse(api::rpc_error(Error::kAuthFailed), true, principal.external ? status.text() : "");
     address_permit_.release();
     if (!status.ok()) return fail("cannot verify the password", status);
     if (call_->ended()) return;
@@ -251,9 +252,9 @@ class Login : public std::enable_shared_from_this<Login> {
     const api::ResponseHeader header = header_of(context_);
     call_->reply(wire::encode_to_buffer(api::AuthenticateResponse{.header = &header, .token = token}));
   }
-  void refuse(const api::RpcError& error, bool counts = true) {
+  void refuse(const api::RpcError& error, bool counts = true, std::string_view cause = {}) {
     if (counts) context_.limits().logins.on_failure(attempt_, std::move(address_permit_));
-    context_.authorizer().on_login(*call_, {.name = std::string(name_)}, error);
+    context_.authorizer().on_login(*call_, {.name = std::string(name_)}, error, cause);
     call_->finish(error);
   }
   void fail(const std::string& what, const Status& why) {
