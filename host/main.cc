@@ -12,6 +12,7 @@
 #include "host/loader/loader_seal.h"
 #include "host/member.h"
 #include "host/offline/migrate.h"
+#include "host/plugins/installed.h"
 #include "host/plugins/plugin_settings.h"
 #include "host/process/output.h"
 #include "host/process/service_user.h"
@@ -49,6 +50,10 @@ bool plugin_command(const std::vector<std::string>& arguments, Status* status, s
     if (status->ok()) *out = describe_plugin(info, sha256);
     return true;
   }
+  if (arguments == std::vector<std::string>{"list", "--all"}) {
+    *status = list_installed_plugins(default_plugin_folders(), out);
+    return true;
+  }
   if (arguments.size() < 2 || arguments[0] != "seal") return false;
   for (size_t i = 1; i < arguments.size() && status->ok(); ++i) *status = seal_plugin(arguments[i]);
   return true;
@@ -56,13 +61,15 @@ bool plugin_command(const std::vector<std::string>& arguments, Status* status, s
 
 int run_plugin_command(const std::vector<std::string>& arguments) {
   const std::string usage =
-      "usage: quorate plugin inspect FILE, quorate plugin seal FILE..., or quorate plugin list [FLAG...]";
+      "usage: quorate plugin inspect FILE, quorate plugin seal FILE..., quorate plugin list [FLAG...], or "
+      "quorate plugin list --all";
   if (asks_for_help(arguments)) return write_out(usage + "\n") ? 0 : 1;
   Status status;
   std::string out;
   const bool understood = plugin_command(arguments, &status, &out);
   if (!understood) status = Status(plugin::Code::kInvalid, usage);
-  if (status.ok()) return write_out(out) ? 0 : 1;
+  if (!write_out(out)) return 1;
+  if (status.ok()) return 0;
   std::unique_ptr<LogSink> log;
   LogOptions options;
   options.format = LogFormat::kConsole;
@@ -166,7 +173,8 @@ int run_command(std::vector<std::string> arguments) {
         "proxy\n");
     return 2;
   }
-  if (command == "plugin" && !arguments.empty() && arguments[0] == "list")
+  if (command == "plugin" && !arguments.empty() && arguments[0] == "list" &&
+      std::ranges::count(arguments, "--all") == 0)
     return run_with_flags({arguments.begin() + 1, arguments.end()}, {.lists_plugins = true});
   if (command == "plugin") return run_plugin_command(arguments);
   if (command == "migrate") return migrate(arguments);

@@ -95,9 +95,9 @@ Status predict(const NodeOptions& node, LogSink* log, std::string* verdict) {
   return predict_start({nullptr, &files, &machine().random, log->named("core").get()}, node, is_running);
 }
 
-bool serves_grpc_clients(const PluginsConfig& plugins) {
-  return std::ranges::any_of(plugins.transports, [](const PluginChoice& one) {
-    return one.request.name == "grpc" && std::ranges::count(one.roles, plugin::ListenerRole::kClient) != 0;
+bool serves_clients(const PluginsConfig& plugins, std::string_view transport) {
+  return std::ranges::any_of(plugins.transports, [&](const PluginChoice& one) {
+    return one.request.name == transport && std::ranges::count(one.roles, plugin::ListenerRole::kClient) != 0;
   });
 }
 
@@ -141,13 +141,20 @@ FlagError choose_plugins(Config* config, LogSink* log, PluginsConfig* out) {
     log->write(LogLevel::kWarn, kMainCaller,
                "a plugin configuration is ignored; to use it, name it with --plugins or QUORATE_PLUGINS",
                json_fields({{"file", out->ignored}, {"used", out->source}}));
-  if (!serves_grpc_clients(*out))
+  if (!serves_clients(*out, "grpc"))
     log->write(LogLevel::kWarn, kMainCaller,
                "transport-grpc does not serve clients, so etcd's clients and quoratectl cannot connect",
                json_fields({{"file", out->source},
                             {"action",
                              "[[transport]] entries replace the default list; also list "
                              "transport-grpc, and transport-http for JSON, metrics and probes"}}));
+  if (!serves_clients(*out, "http"))
+    log->write(LogLevel::kWarn, kMainCaller,
+               "transport-http does not serve clients, so probes, metrics, the console and the JSON and v2 "
+               "APIs do not work over HTTP/1.1",
+               json_fields(
+                   {{"file", out->source},
+                    {"action", "[[transport]] entries replace the default list; also list transport-http"}}));
   if (const Status s = read_standby_flags(config); !s.ok()) return {1, s.text(), {}};
   add_tls_options(*config, out);
   add_jwt_options(*config, out);

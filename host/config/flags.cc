@@ -95,6 +95,7 @@ std::string usage_text() {
          "       quorate gateway start [...]      forward a local address to the members of a cluster\n"
          "       quorate plugin list [FLAG...]    print the plugins that a start with these flags would "
          "load\n"
+         "       quorate plugin list --all        print all installed plugins, with kind and version\n"
          "       quorate plugin inspect FILE      print a plugin's name, version and ABI\n"
          "       quorate plugin seal FILE...      write a plugin's checksum into its file\n"
          "       quorate --version | --help\n";

@@ -35,6 +35,21 @@ PluginChoice builtin(Kind kind, const char* name) {
   return choice;
 }
 
+std::string options_advice(const std::string& section) {
+  return "an option of the plugin belongs below [" + section + ".options]";
+}
+
+std::string spelling_advice(Kind kind, const std::string& given) {
+  Kind other{};
+  std::string name;
+  if (split_plugin_name(given, &other, &name))
+    return std::string("; it belongs in ") +
+           (other == Kind::kStorage ? "[storage]" : std::string("[[") + plugin::kind_name(other) + "]]");
+  if (given.find_first_of("/.") != std::string::npos) return "; a library's file belongs in the key path";
+  if (given.starts_with(plugin::kind_name(kind))) return "; `quorate plugin list --all` prints the names";
+  return "; write plugin = " + in_quotes(full_plugin_name(kind, given));
+}
+
 class Reader : TomlReader {
  public:
   Reader(const std::string& file, PluginsConfig* out) : TomlReader(file), out_(out) {}
@@ -54,7 +69,10 @@ class Reader : TomlReader {
     if (node == nullptr) return {};
     if (!node->is_table()) return wrong(*node, "storage", "is not a table: [storage]");
     const toml::table& table = *node->as_table();
-    if (Status s = check_keys(table, "storage.", {"plugin", "path", "sha256", "options"}); !s.ok()) return s;
+    if (Status s =
+            check_keys(table, "storage.", {"plugin", "path", "sha256", "options"}, options_advice("storage"));
+        !s.ok())
+      return s;
     out_->storage = {};
     return read_plugin(table, "storage", Kind::kStorage, &out_->storage);
   }
@@ -67,7 +85,8 @@ class Reader : TomlReader {
     out_->transports.clear();
     for (const toml::node& item : *node->as_array()) {
       const toml::table& table = *item.as_table();
-      if (Status s = check_keys(table, "transport.", {"plugin", "path", "sha256", "options", "listeners"});
+      if (Status s = check_keys(table, "transport.", {"plugin", "path", "sha256", "options", "listeners"},
+                                options_advice("transport"));
           !s.ok())
         return s;
       PluginChoice choice;
@@ -95,7 +114,10 @@ class Reader : TomlReader {
     };
     for (const toml::node& item : *node->as_array()) {
       const toml::table& table = *item.as_table();
-      if (Status s = check_keys(table, "auth.", {"plugin", "path", "sha256", "options"}); !s.ok()) return s;
+      if (Status s =
+              check_keys(table, "auth.", {"plugin", "path", "sha256", "options"}, options_advice("auth"));
+          !s.ok())
+        return s;
       PluginChoice choice;
       if (Status s = read_plugin(table, "auth", Kind::kAuth, &choice); !s.ok()) return s;
       if (is_listed(choice))
@@ -119,7 +141,8 @@ class Reader : TomlReader {
     Kind named{};
     if (!split_plugin_name(full, &named, &request.name) || named != kind)
       return wrong(*table.get("plugin"), section + ".plugin",
-                   in_quotes(full) + " is not of the form " + plugin::kind_name(kind) + "-NAME");
+                   in_quotes(full) + " is not of the form " + plugin::kind_name(kind) + "-NAME" +
+                       spelling_advice(kind, full));
     if (Status s = read_text(table, section, "path", &request.path); !s.ok()) return s;
     // A file beside this one, wherever the process was started.
     const std::filesystem::path folder = std::filesystem::absolute(file_).parent_path();

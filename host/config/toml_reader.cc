@@ -83,12 +83,13 @@ Status TomlReader::wrong(const toml::source_region& at, const std::string& key,
 }
 
 Status TomlReader::check_keys(const toml::table& table, const std::string& prefix,
-                              const std::vector<std::string>& known) const {
+                              const std::vector<std::string>& known, const std::string& advice) const {
   for (const auto& [key, node] : table) {
     if (std::find(known.begin(), known.end(), key.str()) != known.end()) continue;
     const std::string near = nearest(key.str(), known);
     std::string what = "there is no such key";
     if (!near.empty()) what.append("; did you mean ").append(prefix).append(near).append("?");
+    if (near.empty() && !advice.empty()) what.append("; ").append(advice);
     return wrong(key.source(), prefix + std::string(key.str()), what);
   }
   return {};

@@ -33,9 +33,9 @@ class TomlReader {
   plugin::Status wrong(const toml::node& at, const std::string& key, const std::string& what) const {
     return wrong(at.source(), key, what);
   }
-  // `prefix` precedes a key in messages.
+  // `prefix` precedes a key in messages. `advice` is given for a key that resembles no known one.
   plugin::Status check_keys(const toml::table& table, const std::string& prefix,
-                            const std::vector<std::string>& known) const;
+                            const std::vector<std::string>& known, const std::string& advice = {}) const;
   // Leaves *out alone if the key is absent.
   plugin::Status read_text(const toml::table& table, const std::string& section, const char* key,
                            std::string* out) const;
