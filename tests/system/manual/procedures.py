@@ -173,12 +173,12 @@ class ChangeEngine(Procedure):
         self.begin_with(1)
 
     def migrate(self, member):
-        self.run(member.binary, "migrate", "--to=leveldb", "--data-dir", member.data,
-                 "--plugins", member.flags["plugins"])
+        # On the page, `&&` keeps the output of a failed run from being copied.
+        self.run("sh", "-c", '"$@" >"$0.part" && mv "$0.part" "$0"', member.folder / "new.toml", member.binary,
+                 "migrate", "--to=leveldb", "--data-dir", member.data, "--plugins", member.flags["plugins"])
 
     def edit_plugins(self, member):
-        file = member.flags["plugins"]
-        file.write_text(file.read_text().replace("rocksdb", "leveldb"))
+        self.run("cp", member.folder / "new.toml", member.flags["plugins"])
 
     def migrate_as_told(self, member):
         self.run(member.binary, *re.search("`quorate (migrate [^`]*)`", member.log())[1].split())

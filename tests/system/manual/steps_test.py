@@ -140,6 +140,7 @@ class Steps(ShellTest):
         self.install_plugins("n1", logins)
         self.assertRegex(self.check_healthy(), "(?s)auth-ldap.*auth-oidc")
         self.on("n1", self.page("backends.md", "systemctl stop").replace("leveldb", "lmdb"))
+        self.assertRegex(self.check_healthy(), "(?s)lmdb.*auth-ldap.*auth-oidc")
         self.install_plugins("n1", plugins_file("Large lists"))
         self.assertIn("lmdb", self.check_healthy())
         self.check_data()
