@@ -2,12 +2,12 @@
 # Does with an installed Quorate what the plugin guide tells an author to do: copies each template out of it, builds
 # it, runs its tests (quorate-plugin-check among them), and serves etcdctl with it. Uses nothing of the source tree.
 #
-# usage: templates.sh PREFIX [storage] [auth] [authorizer] [transport] [raft]
-#   STORAGE_CHECKS  the checker runs only these on the storage template
+# usage: templates.sh PREFIX [sqlite] [token] [storage] [auth] [authorizer] [transport] [raft]
+#   STORAGE_CHECKS  the checker runs only these on the two storage templates
 set -euo pipefail
 prefix=$(realpath -- "$1")
 shift
-(($# != 0)) || set -- storage auth authorizer transport raft
+(($# != 0)) || set -- sqlite token storage auth authorizer transport raft
 work=$(mktemp -d -p "${TMPDIR:-/var/tmp}")
 server='' members=()
 finish() {
@@ -32,8 +32,8 @@ build() { # KIND
   (umask 000 && cmake --build build) # the linker makes a file that everybody can write
   readelf -SW build/lib*.so >sections
   grep -qF .quorate.checksum sections || [[ -n ${UNSEALED:-} ]] || die "the plugin has no checksum"
-  if [[ $1 == storage && -n ${STORAGE_CHECKS:-} ]]; then
-    ctest --test-dir build --output-on-failure --no-tests=error --exclude-regex contracts
+  if [[ $1 =~ ^(sqlite|storage)$ && -n ${STORAGE_CHECKS:-} ]]; then
+    [[ $1 == sqlite ]] || ctest --test-dir build --output-on-failure --no-tests=error --exclude-regex contracts
     "$prefix/bin/quorate-plugin-check" storage build/lib*.so --only="$STORAGE_CHECKS" | tee results
   else
     ctest --test-dir build --verbose --no-tests=error | tee results
@@ -67,25 +67,49 @@ refused() { # TEXT ARGUMENT...
   if output=$(ctl "${@:2}" 2>&1) || [[ $output != *"$1"* ]]; then die "etcdctl ${*:2}: expected $1 in: $output"; fi
 }
 
-serve_storage() {
-  start storage-map
+serve_engine() { # PLUGIN
+  start "$1"
   ctl put greeting hello
   stop
   # Installing must leave the checksum valid.
   cmake --install build --prefix "$work/installed"
-  sed -i "s|^path = .*|path = \"$work/installed/lib/quorate/plugins/libstorage-map.so\"|" plugins.toml
-  start storage-map
+  sed -i "s|^path = .*|path = \"$work/installed/lib/quorate/plugins/lib$1.so\"|" plugins.toml
+  start "$1"
   [[ $(ctl get greeting --print-value-only) == hello ]] || die "the value is gone after a restart"
   stop
 }
 
-serve_auth() {
-  start auth-file
+serve_sqlite() {
+  grep -q 'does its own I/O. You must guarantee' results || die "the checker does not name the author's duties"
+  serve_engine storage-sqlite
+}
+
+serve_storage() { serve_engine storage-map; }
+
+enable_auth() {
   ctl user add root:secret
   ctl user grant-role root root
   ctl role add app
   ctl role grant-permission app readwrite --prefix /app/
   ctl auth enable
+}
+
+# The README's commands make the token.
+serve_token() {
+  start auth-hmac
+  enable_auth
+  local token
+  token=$(bash -c "$(grep -E '^(claims|token)=' README.md)"$'\necho "$token"')
+  put() { curl -sS -m 30 --noproxy '*' --unix-socket client:0 -H "Authorization: $1" -d "$2" localhost/v3/kv/put; }
+  [[ $(put "$token" '{"key":"L2FwcC94"}') == *revision* ]] || die "alice cannot write /app/x"
+  [[ $(put "$token" '{"key":"L3g="}') == *'permission denied'* ]] || die "alice can write /x"
+  [[ $(put "${token/alice/bob}" '{"key":"L2FwcC94"}') == *'invalid auth token'* ]] || die "a forged token works"
+  stop
+}
+
+serve_auth() {
+  start auth-file
+  enable_auth
   ctl --user alice:wonderland put /app/greeting hello
   [[ $(ctl --user alice:wonderland get /app/greeting --print-value-only) == hello ]] || die "alice cannot read"
   refused 'permission denied' --user alice:wonderland put /other hello

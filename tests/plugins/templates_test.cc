@@ -10,7 +10,9 @@ namespace quorate::test {
 namespace {
 
 class Template : public testing::TestWithParam<std::string> {};
-INSTANTIATE_TEST_SUITE_P(, Template, testing::Values("storage", "auth", "authorizer", "transport", "raft"),
+INSTANTIATE_TEST_SUITE_P(, Template,
+                         testing::Values("sqlite", "token", "storage", "auth", "authorizer", "transport",
+                                         "raft"),
                          [](const auto& info) { return info.param; });
 
 TEST_P(Template, BuildsPassesAndServesFromAMovedPrefix) {

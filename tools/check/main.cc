@@ -281,6 +281,10 @@ class OpenPoints {
     if (!skipped_.empty()) unchecked("for the reasons above: " + skipped_);
     std::ranges::for_each(unchecked_, unchecked);
     std::ranges::for_each(in.suite.unchecked, unchecked);
+    if (in.request.kind == plugin::Kind::kStorage && in.target.declares(plugin::kCapOwnIo))
+      unchecked(
+          "torn writes and I/O errors, as the engine does its own I/O. You must guarantee that open() finds "
+          "only whole batches after them, and that a failed write or fsync fails write() or sync()");
     unchecked("memory and brief I/O that bypass libc, such as Go's");
     unchecked("data races, and the duties that docs/reference/plugin-duties.md lists as unchecked");
   }

@@ -3,12 +3,15 @@
 usage: vendor_test.py BUILD_FOLDER [TEST...]
 """
 import hashlib
+import hmac
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
+import time
 import unittest
 from pathlib import Path
 from unittest import mock
@@ -19,6 +22,7 @@ BUILD = Path(sys.argv.pop(1)).resolve()
 SECTION = "[[auth]]\nplugin = '{0}'\npath = '{1}/lib{0}.so'\n[auth.options]\n"
 TEMPLATE = SECTION.format("auth-file", BUILD / "tests/plugins")
 UNMARKED = SECTION.format("auth-freeze", BUILD / "tests/system/manual")  # it marks no option as a secret
+HMAC = SECTION.format("auth-hmac", BUILD / "tests/system/manual")
 PLANTED = SECTION.format("auth-planted", BUILD / "tests/plugins/conformance/plugins")
 
 
@@ -75,6 +79,75 @@ class Vendor(unittest.TestCase):
                                json.dumps({"key": b64("/app/k")}), {"Authorization": token})
         self.member.put("/app/k")
         self.assertIn("events", kept.stdout.readline())
+
+    def test_the_first_template_refuses_bad_tokens_and_ends_the_watch_of_an_expired_one(self):
+        def signed(claims):
+            return f"{claims}:{hmac.new(b'the key', claims.encode(), 'sha256').hexdigest()}"
+
+        self.assertRaisesRegex(Failed, "set the option key or key-file", self.configure, HMAC)
+        self.assertNotIn("the key", self.configure(HMAC + "key = 'the key'"))
+        (self.folder / "key").write_text("the key\n")
+        self.configure(HMAC + "key-file = 'key'\nroles.alice = ['bob']")
+        self.start()
+        for claims in ("hmac:bob:1", "hmac:eve:4102444800", "hmac:bob", "hmac:bob:4102444800x", "hmac:bob:", "hmac"):
+            self.assertRaisesRegex(Failed, "invalid auth token", self.member.request, "/v3/kv/range",
+                                   json.dumps({"key": b64("/app/k")}), {"Authorization": signed(claims)})
+        kept = self.watch(signed("hmac:bob:4102444800"))
+        expiring = self.watch(signed(f"hmac:bob:{int(time.time()) + 6}"))
+        self.assertIn("invalid auth token", expiring.communicate(timeout=TIMEOUT)[0])
+        self.member.put("/app/k")
+        self.assertIn("events", kept.stdout.readline())
+
+    def test_a_failed_login_logs_the_plugins_reason_but_no_unknown_name(self):
+        audit = self.member.flags["audit-log"] = self.folder / "audit"
+        self.configure(TEMPLATE + f"file = '{ROOT}/docs/examples/auth-plugin/users.txt'\nroles.alice = 'others'")
+        self.start()
+        # The second name stands for one that a plugin quotes in its reason.
+        for name, cause in (("bob", "no such user"), ("such", "no (unknown user) user")):
+            self.check_failed_login(name, f"plugin auth-file: {cause}")
+        self.member.call("auth/user/delete", name="alice")
+        self.check_failed_login("alice", "plugin auth-file: none of the account's groups is mapped to a role")
+        self.member.stop()
+        self.assertIn("authentication failed", audit.read_text())
+        self.assertNotIn("auth-file", audit.read_text())
+
+    def check_failed_login(self, name, cause):
+        def logged():  # The member logs at most one refusal a second.
+            with self.assertRaises(Failed) as refusal:
+                self.member.call("auth/authenticate", None, name=name, password="wonderland")
+            self.assertNotIn("auth-file", str(refusal.exception))
+            return [json.loads(line) for line in self.member.log().splitlines() if cause in line]
+        line = wait_for(logged, cause)[0]
+        self.assertEqual((line["msg"], line["user"], line["cause"]), ("a login failed", "(unknown user)", cause))
+
+    def test_mistakes_in_plugins_toml_name_the_cure(self):
+        for lines, cure in (("plugin = 'leveldb'", 'write plugin = ."storage-leveldb."'),
+                            ("plugin = 'storage-rocksdb'\ncompression = 'zstd'", r"below \[storage.options\]"),
+                            ("plugin = 'build/libstorage-a.so'", "belongs in the key path"),
+                            ("plugin = 'storage_lmdb'", "quorate plugin list --all")):
+            self.assertRaisesRegex(Failed, cure, self.configure, "[storage]\n" + lines)
+
+    def test_all_installed_plugins_are_listed(self):
+        listed = self.site.run(self.member.binary, "plugin", "list", "--all")
+        for folder in ROOT.glob("plugins/*-*"):
+            self.assertRegex(listed, rf"(?m)^{folder.name} +{folder.name.split('-')[0]} +\d+\.\d+\.\d+ +/")
+        plugins = self.folder / "lib/quorate/plugins"
+        plugins.mkdir(parents=True)
+        (self.folder / "bin").mkdir()
+        program = shutil.copy(self.member.binary, self.folder / "bin")
+        shutil.copy(BUILD / "lib/quorate/plugins/libstorage-memory.so", plugins / "lib\x1b.so")
+        (plugins / "libbroken.so").write_text("text")
+        self.assertRaisesRegex(Failed, r"(?s)storage-memory .*lib\\x1b\.so.*libbroken\.so", self.site.run, program,
+                               "plugin", "list", "--all")
+
+    def test_transports_without_http_get_a_warning(self):
+        warning, grpc = "transport-http does not serve clients", "[[transport]]\nplugin = 'transport-grpc'\n"
+        both = grpc + grpc.replace("grpc", "http")
+        self.assertNotIn(warning, self.configure(both))
+        for toml in (both + "listeners = ['peer']", grpc):
+            self.assertIn(warning, self.configure(toml))
+        self.member.start()
+        wait_for(lambda: warning in self.member.log(), "the warning")
 
     def test_a_printed_configuration_hides_secrets(self):
         printed = self.configure(
