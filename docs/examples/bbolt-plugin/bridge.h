@@ -27,15 +27,14 @@ struct bolt_usage {
 
 // Receives the entries of a read. `take` returns 0 to stop a scan.
 struct bolt_sink {
-  uint32_t (*take)(void* target, uint64_t position, uint32_t found, struct bolt_bytes key,
-                   struct bolt_bytes value);
+  uint32_t (*take)(void* target, uint64_t position, struct bolt_bytes key, struct bolt_bytes value);
   void* target;
 };
 
 // Go cannot call a function pointer.
-static inline uint32_t bolt_deliver(struct bolt_sink sink, uint64_t position, uint32_t found,
-                                    struct bolt_bytes key, struct bolt_bytes value) {
-  return sink.take(sink.target, position, found, key, value);
+static inline uint32_t bolt_deliver(struct bolt_sink sink, uint64_t position, struct bolt_bytes key,
+                                    struct bolt_bytes value) {
+  return sink.take(sink.target, position, key, value);
 }
 
 struct bolt_status boltOpen(char* path, int read_only, uintptr_t* db);
@@ -47,5 +46,4 @@ struct bolt_status boltBegin(uintptr_t db, uintptr_t* tx);
 struct bolt_status boltEnd(uintptr_t tx);
 struct bolt_status boltGet(uintptr_t tx, uint32_t keyspace, struct bolt_bytes* keys, uint64_t count,
                            struct bolt_sink sink);
-struct bolt_status boltScan(uintptr_t tx, uint32_t keyspace, struct bolt_bytes begin, struct bolt_bytes end,
-                            int reverse, struct bolt_sink sink);
+struct bolt_status boltScan(uintptr_t tx, uint32_t keyspace, struct bolt_bytes begin, struct bolt_sink sink);

@@ -1,11 +1,10 @@
-// Command engine exports bbolt to plugin.cc, which owns the handles and keeps the SDK's rules for threads.
+// Command engine exports bbolt to plugin.cc, which owns the handles.
 package main
 
 // #include "bridge.h"
 import "C"
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"runtime/cgo"
@@ -158,40 +157,22 @@ func boltGet(tx C.uintptr_t, keyspace C.uint32_t, keys *C.struct_bolt_bytes, cou
 	return guarded(func() error {
 		bucket := transaction(tx).Bucket(bucketName(keyspace))
 		for i, key := range unsafe.Slice(keys, count) {
-			value, found := bucket.Get(stored(key)), C.uint32_t(0)
-			if value != nil {
-				found = 1
+			if value := bucket.Get(stored(key)); value != nil {
+				C.bolt_deliver(sink, C.uint64_t(i), key, toC(value))
 			}
-			C.bolt_deliver(sink, C.uint64_t(i), found, key, toC(value))
 		}
 		return nil
 	})
 }
 
 //export boltScan
-func boltScan(tx C.uintptr_t, keyspace C.uint32_t, begin, end C.struct_bolt_bytes, reverse C.int,
+func boltScan(tx C.uintptr_t, keyspace C.uint32_t, begin C.struct_bolt_bytes,
 	sink C.struct_bolt_sink) C.struct_bolt_status {
 	return guarded(func() error {
-		low, high := stored(begin), stored(end)
-		if end.size == 0 {
-			high = []byte{1}
-		}
 		cursor := transaction(tx).Bucket(bucketName(keyspace)).Cursor()
-		key, value := cursor.Seek(low)
-		advance := cursor.Next
-		if reverse != 0 {
-			advance = cursor.Prev
-			if after, _ := cursor.Seek(high); after != nil {
-				key, value = cursor.Prev()
-			} else {
-				key, value = cursor.Last()
-			}
-		}
-		for i := C.uint64_t(0); bytes.Compare(key, low) >= 0 && bytes.Compare(key, high) < 0; i++ {
-			if C.bolt_deliver(sink, i, 1, toC(key[1:]), toC(value)) == 0 {
-				break
-			}
-			key, value = advance()
+		key, value := cursor.Seek(stored(begin))
+		for key != nil && C.bolt_deliver(sink, 0, toC(key[1:]), toC(value)) != 0 {
+			key, value = cursor.Next()
 		}
 		return nil
 	})

@@ -1,9 +1,7 @@
-// The SDK's interfaces over the functions that engine.go exports. See README.md.
+// The SDK's base for engines over the functions that engine.go exports. See README.md.
 #include <cstdlib>
-#include <vector>
 
-#include "quorate/plugin/options.h"
-#include "quorate/plugin/storage_support.h"
+#include "quorate/plugin/storage_simple.h"
 
 extern "C" {
 #include "bridge.h"
@@ -11,14 +9,7 @@ extern "C" {
 
 namespace {
 
-namespace plugin = quorate::plugin;
-using plugin::ByteView;
-using plugin::Code;
-using plugin::Mark;
-using plugin::ReadSink;
-using plugin::Ref;
-using plugin::Status;
-using plugin::View;
+using namespace quorate::plugin;
 
 Status to_status(bolt_status status) {
   constexpr Code kCodes[] = {Code::kOk, Code::kNoSpace, Code::kIo, Code::kCorruption};
@@ -26,11 +17,16 @@ Status to_status(bolt_status status) {
   return text ? Status(kCodes[status.code], std::string(text.get())) : Status();
 }
 
-bolt_bytes to_go(ByteView bytes) { return {bytes.data, bytes.size}; }
-ByteView from_go(bolt_bytes bytes) { return {static_cast<const char*>(bytes.data), bytes.size}; }
+bolt_bytes to_go(std::string_view bytes) { return {bytes.data(), bytes.size()}; }
+std::string_view from_go(bolt_bytes bytes) { return {static_cast<const char*>(bytes.data), bytes.size}; }
 
-uint32_t take(void* sink, uint64_t position, uint32_t found, bolt_bytes key, bolt_bytes value) {
-  return static_cast<ReadSink*>(sink)->entry(position, found, from_go(key), from_go(value));
+// No exception may pass through Go's frames.
+template <typename F>
+bolt_sink sink_of(F& receive) {
+  return {[](void* target, uint64_t position, bolt_bytes key, bolt_bytes value) noexcept -> uint32_t {
+            return (*static_cast<F*>(target))(position, from_go(key), from_go(value));
+          },
+          &receive};
 }
 
 // Owns a Go object.
@@ -43,233 +39,107 @@ struct Handle {
   }
   uintptr_t id = 0;
 };
-using File = Handle<boltClose>;
+using Database = Handle<boltClose>;
 
-// Keeps its file open after compact() has replaced it.
-struct Snapshot {
-  std::shared_ptr<File> file;
-  Handle<boltEnd> transaction;
-  Status status;
-};
-
-// As SharedDatabase expects it.
-struct Database {
-  const Snapshot* GetSnapshot() {
-    auto* snapshot = new Snapshot;
-    snapshot->file = file;
-    snapshot->status = to_status(boltBegin(snapshot->file->id, &snapshot->transaction.id));
-    return snapshot;
-  }
-  static void ReleaseSnapshot(const Snapshot* snapshot) { delete snapshot; }
-
-  std::atomic<std::shared_ptr<File>> file;
-  uint32_t keyspaces = 0;
-};
-using Shared = plugin::SharedDatabase<Database, Snapshot>;
-
-class BoltView final : public plugin::Counted<plugin::ReadView> {
- public:
-  BoltView(std::shared_ptr<Shared> shared, Mark mark)
-      : shared_(std::move(shared)), mark_(mark), snapshot_(shared_->take_snapshot()) {}
-  ~BoltView() override { shared_->drop_snapshot(snapshot_); }
-
-  Mark mark() noexcept override { return mark_; }
-
-  Status get(uint32_t keyspace, ByteView key, ReadSink* sink) noexcept override {
-    struct IfFound final : ReadSink {
-      uint32_t entry(uint64_t position, uint32_t found, ByteView name, ByteView value) noexcept override {
-        was_found = found != 0;
-        return was_found ? next->entry(position, found, name, value) : 0;
-      }
-      ReadSink* next = nullptr;
-      bool was_found = false;
-    } filter;
-    filter.next = sink;
-    const Status status = multi_get(keyspace, {&key, 1}, &filter);
-    return status.ok() && !filter.was_found ? Status(Code::kNotFound) : status;
+struct BoltSnapshot final : SimpleSnapshot {
+  Status scan(uint32_t keyspace, std::string_view begin, const Visitor& visit) override {
+    auto receive = [&](uint64_t, std::string_view key, std::string_view value) { return visit(key, value); };
+    return to_status(boltScan(transaction.id, keyspace, to_go(begin), sink_of(receive)));
   }
 
   // One call for all keys, because entering Go is slow.
-  Status multi_get(uint32_t keyspace, View<ByteView> keys, ReadSink* sink) noexcept override {
-    return read(keyspace, [&](uintptr_t transaction) {
-      std::vector<bolt_bytes> wanted(keys.size);
-      std::transform(keys.begin(), keys.end(), wanted.begin(), to_go);
-      return boltGet(transaction, keyspace, wanted.data(), wanted.size(), {take, sink});
-    });
+  Status multi_get(uint32_t keyspace, std::span<const std::string_view> keys,
+                   const std::function<void(size_t, std::string_view)>& found) override {
+    std::vector<bolt_bytes> wanted(keys.size());
+    std::ranges::transform(keys, wanted.begin(), to_go);
+    auto receive = [&](uint64_t index, std::string_view, std::string_view value) {
+      return found(index, value), true;
+    };
+    return to_status(boltGet(transaction.id, keyspace, wanted.data(), wanted.size(), sink_of(receive)));
   }
 
-  Status scan(const plugin::ScanOptions& options, ReadSink* sink) noexcept override {
-    return read(options.keyspace, [&](uintptr_t transaction) {
-      return boltScan(transaction, options.keyspace, to_go(options.begin), to_go(options.end),
-                      options.reverse != 0, {take, sink});
-    });
-  }
-
- private:
-  template <typename F>
-  Status read(uint32_t keyspace, F body) {
-    return plugin::guarded([&] {
-      const std::shared_lock gate(shared_->gate);
-      if (Status s = shared_->visible(); !s.ok()) return s;
-      if (keyspace >= shared_->db->keyspaces) return plugin::no_keyspace(keyspace);
-      return snapshot_->status.ok() ? to_status(body(snapshot_->transaction.id)) : snapshot_->status;
-    });
-  }
-
-  const std::shared_ptr<Shared> shared_;
-  const Mark mark_;
-  const Snapshot* const snapshot_;
+  std::shared_ptr<Database> database;  // It stays open after compact() has replaced its file.
+  Handle<boltEnd> transaction;
 };
 
-struct Settings {
-  static Status apply(View<plugin::Option> options) { return plugin::OptionTable().apply(options); }
-};
-
-class BoltStore final : public plugin::Counted<plugin::Store> {
+class BoltEngine final : public SimpleEngine {
  public:
-  static Status open(const plugin::OpenInfo& info, const Settings&, plugin::Files* files, plugin::Log*,
-                     plugin::StorageEvents* events, plugin::Store** out) {
-    auto store = plugin::make<BoltStore>(info, files, events);
-    Status s = store->load();
-    if (s.ok()) *out = store.detach();
-    return s;
-  }
+  static constexpr uint64_t kCapabilities = kCapOwnIo | kCapOwnsThreads;
 
-  BoltStore(const plugin::OpenInfo& info, plugin::Files* files, plugin::StorageEvents* events)
-      : files_(Ref<plugin::Files>::share(files)),
-        events_(events),
-        directory_(info.directory),
-        read_only_(info.read_only != 0),
-        poison_(events) {
-    shared_->db = std::make_unique<Database>();
-    shared_->db->keyspaces = info.keyspaces;
+  Status open(const Context& context) override {
+    const Status status = load(context, false);
+    return status.code() == Code::kNotFound ? replace_file(0) : status;
   }
-  ~BoltStore() override { (void)close(); }
+  Status open_read_only(const Context& context) override { return load(context, true); }
 
   // A batch is one synced transaction, so sync() has nothing left to do.
-  Status write(View<plugin::WriteOp> batch, Mark mark) noexcept override {
-    return as_writer([&](uintptr_t file) {
-      if (mark < mark_) return Status(Code::kInvalid, "the mark is below an earlier one");
-      std::vector<bolt_change> changes;
-      for (const plugin::WriteOp& op : batch) {
-        const bool is_delete = op.kind == plugin::WriteKind::kDelete;
-        if (op.keyspace >= shared_->db->keyspaces) return plugin::no_keyspace(op.keyspace);
-        if (!is_delete && op.kind != plugin::WriteKind::kPut) return plugin::unknown_write(op.kind);
-        changes.push_back({op.keyspace, is_delete, to_go(op.key), to_go(op.value)});
-      }
-      if (Status s = to_status(boltWrite(file, changes.data(), changes.size())); !s.ok())
-        return poison_.set(s);
-      mark_ = mark;
-      if (events_ != nullptr) events_->on_durable(mark);
-      return Status();
-    });
+  Status write(std::span<const Change> batch) override {
+    std::vector<bolt_change> changes;
+    for (const auto& [keyspace, is_delete, key, value] : batch)
+      changes.push_back({keyspace, is_delete, to_go(key), to_go(value)});
+    return to_status(boltWrite(database_.load()->id, changes.data(), changes.size()));
   }
-  Status sync(Mark mark) noexcept override {
-    return while_open([&] { return mark <= mark_ ? Status() : poison_.get(); });
-  }
-  Mark durable_mark() noexcept override { return mark_; }
+  Status sync() override { return {}; }
 
-  Status new_read_view(plugin::ReadView** out) noexcept override {
-    return while_open([&] {
-      *out = plugin::make<BoltView>(shared_, mark_.load()).detach();
-      return Status();
-    });
+  Status snapshot(std::unique_ptr<SimpleSnapshot>* out) override {
+    auto made = std::make_unique<BoltSnapshot>();
+    made->database = database_;
+    const Status status = to_status(boltBegin(made->database->id, &made->transaction.id));
+    *out = std::move(made);
+    return status;
   }
 
   // The first call of a defragmentation rewrites the file, and the others find little to gain.
-  Status compact(uint32_t, ByteView, ByteView) noexcept override {
+  Status compact() override {
     const bolt_usage now = usage();
-    return as_writer(
-        [&](uintptr_t file) { return now.free_bytes > now.file_bytes / 8 ? replace_file(file) : Status(); });
+    return now.free_bytes > now.file_bytes / 8 ? replace_file(database_.load()->id) : Status();
   }
 
-  uint64_t approximate_size() noexcept override { return usage().file_bytes; }
-  void statistics(plugin::StatisticsSink* sink) noexcept override {
-    const auto report = [&](std::string_view name, const std::string& value) {
-      sink->statistic({name.data(), name.size()}, {value.data(), value.size()});
-    };
+  void statistics(Statistics& figures) override {
     const bolt_usage now = usage();
-    report("bbolt.file_bytes", std::to_string(now.file_bytes));
-    report("bbolt.free_bytes", std::to_string(now.free_bytes));
-    report("bbolt.page_writes", std::to_string(now.page_writes));
-  }
-
-  Status close() noexcept override {
-    const auto gate = shared_->begin_close();
-    shared_->release_snapshots();
-    shared_->db.reset();
-    lock_.reset();
-    return Status();
+    figures = {
+        {"file_bytes", now.file_bytes}, {"free_bytes", now.free_bytes}, {"page_writes", now.page_writes}};
   }
 
  private:
-  template <typename F>
-  Status while_open(F body) {
-    return plugin::guarded([&] {
-      const std::shared_lock gate(shared_->gate);
-      return shared_->db ? body() : shared_->open();
-    });
-  }
-
-  template <typename F>
-  Status as_writer(F body) {
-    return while_open([&] {
-      const std::lock_guard lock(write_mutex_);
-      if (read_only_) return Status(Code::kInvalid, "the store was opened for reading only");
-      return poison_.get().ok() ? body(shared_->db->file.load()->id) : poison_.get();
-    });
-  }
-
-  bolt_usage usage() {
+  bolt_usage usage() const {
     bolt_usage result{};
-    (void)while_open([&] { return to_status(boltUsage(shared_->db->file.load()->id, &result)); });
+    (void)to_status(boltUsage(database_.load()->id, &result));
     return result;
   }
 
-  Status load() {
-    if (Status s = files_->lock((directory_ + "/LOCK").c_str(), lock_.out()); !s.ok()) return s;
-    std::string path = directory_ + "/db";
-    plugin::FileStat stat;
-    Status s = files_->stat(path.c_str(), &stat);
-    if (s.code() == Code::kNotFound && !read_only_) return replace_file(0);
-    const auto file = std::make_shared<File>();
-    if (s.ok()) s = to_status(boltOpen(path.data(), read_only_, &file->id));
-    shared_->db->file = file;
-    return s.ok() ? files_->sync_dir(directory_.c_str()) : s;
+  Status load(const Context& context, bool read_only) {
+    context_ = context;
+    std::string path = context.directory + "/db";
+    FileStat stat;
+    const auto database = std::make_shared<Database>();
+    Status s = context.files->stat(path.c_str(), &stat);
+    if (s.ok()) s = to_status(boltOpen(path.data(), read_only, &database->id));
+    database_ = database;
+    return s;
   }
 
   // The file gets its name when it is complete, so a crash leaves the old one or the new one.
   Status replace_file(uintptr_t source) {
-    std::string path = directory_ + "/new";
-    (void)files_->remove(path.c_str());
-    const auto file = std::make_shared<File>();
-    Status s = to_status(boltOpen(path.data(), false, &file->id));
-    if (s.ok()) s = to_status(boltFill(file->id, source, shared_->db->keyspaces));
-    if (!s.ok()) {
-      (void)files_->remove(path.c_str());
-      return s;
-    }
-    s = files_->rename(path.c_str(), (directory_ + "/db").c_str());
-    if (s.ok()) s = files_->sync_dir(directory_.c_str());
-    if (!s.ok()) return poison_.set(s);
-    shared_->db->file = file;
+    Files* files = context_.files;
+    std::string path = context_.directory + "/new";
+    (void)files->remove(path.c_str());
+    const auto database = std::make_shared<Database>();
+    Status s = to_status(boltOpen(path.data(), false, &database->id));
+    if (s.ok()) s = to_status(boltFill(database->id, source, context_.keyspaces));
+    if (s.ok()) s = files->rename(path.c_str(), (context_.directory + "/db").c_str());
+    if (s.ok()) s = files->sync_dir(context_.directory.c_str());
+    if (s.ok())
+      database_ = database;
+    else
+      (void)files->remove(path.c_str());
     return s;
   }
 
-  const Ref<plugin::Files> files_;
-  plugin::StorageEvents* const events_;
-  const std::string directory_;
-  const bool read_only_;
-  const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
-  plugin::Poison poison_;
-  Ref<plugin::File> lock_;
-  std::mutex write_mutex_;  // taken after the gate
-  std::atomic<Mark> mark_{0};
+  Context context_;
+  std::atomic<std::shared_ptr<Database>> database_;
 };
-
-using BoltEngine = plugin::EngineOf<BoltStore, Settings>;
 
 }  // namespace
 
-QUORATE_PLUGIN(kStorage, "bbolt", "0.1.0", plugin::kCapOwnIo | plugin::kCapOwnsThreads, BoltEngine::create,
-               BoltEngine::check);
+QUORATE_SIMPLE_ENGINE("bbolt", "0.1.0", BoltEngine);
