@@ -66,7 +66,8 @@ struct SqliteSnapshot final : SimpleSnapshot {
   Statement select;
 };
 
-// A commit only appends to SQLite's log. Automatic checkpoints are off, because they hide a failed fsync.
+// A commit only appends to SQLite's log. Only sync() and compact() copy that into the database, because the
+// checkpoints that SQLite makes by itself hide a failed fsync.
 constexpr const char* kSetup = R"(
   PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
   PRAGMA wal_autocheckpoint = 0; PRAGMA journal_size_limit = 67108864;
@@ -77,6 +78,7 @@ class SqliteEngine final : public SimpleEngine {
   Status open(const Context& context) override {
     path_ = context.directory + "/data.sqlite";
     Status s = connect(path_, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &db_);
+    if (s.ok()) s = check(db_, sqlite3_db_config(db_.get(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr));
     if (s.ok()) s = run(db_, kSetup + ("PRAGMA cache_size = -" + std::to_string(cache_bytes_ / 1024)));
     if (s.ok()) s = prepare(db_, "REPLACE INTO entries VALUES (?, ?, ?)", &put_);
     if (s.ok()) s = prepare(db_, "DELETE FROM entries WHERE keyspace = ? AND key = ?", &delete_);
