@@ -9,7 +9,8 @@ extern "C" {
 
 namespace {
 
-using namespace quorate::plugin;
+namespace plugin = quorate::plugin;
+using plugin::Code, plugin::Status;
 
 Status to_status(bolt_status status) {
   constexpr Code kCodes[] = {Code::kOk, Code::kNoSpace, Code::kIo, Code::kCorruption};
@@ -41,7 +42,7 @@ struct Handle {
 };
 using Database = Handle<boltClose>;
 
-struct BoltSnapshot final : SimpleSnapshot {
+struct BoltSnapshot final : plugin::SimpleSnapshot {
   Status scan(uint32_t keyspace, std::string_view begin, const Visitor& visit) override {
     auto receive = [&](uint64_t, std::string_view key, std::string_view value) { return visit(key, value); };
     return to_status(boltScan(transaction.id, keyspace, to_go(begin), sink_of(receive)));
@@ -62,9 +63,9 @@ struct BoltSnapshot final : SimpleSnapshot {
   Handle<boltEnd> transaction;
 };
 
-class BoltEngine final : public SimpleEngine {
+class BoltEngine final : public plugin::SimpleEngine {
  public:
-  static constexpr uint64_t kCapabilities = kCapOwnIo | kCapOwnsThreads;
+  static constexpr uint64_t kCapabilities = plugin::kCapOwnIo | plugin::kCapOwnsThreads;
 
   Status open(const Context& context) override {
     const Status status = load(context, false);
@@ -81,7 +82,7 @@ class BoltEngine final : public SimpleEngine {
   }
   Status sync() override { return {}; }
 
-  Status snapshot(std::unique_ptr<SimpleSnapshot>* out) override {
+  Status snapshot(std::unique_ptr<plugin::SimpleSnapshot>* out) override {
     auto made = std::make_unique<BoltSnapshot>();
     made->database = database_;
     const Status status = to_status(boltBegin(made->database->id, &made->transaction.id));
@@ -111,7 +112,7 @@ class BoltEngine final : public SimpleEngine {
   Status load(const Context& context, bool read_only) {
     context_ = context;
     std::string path = context.directory + "/db";
-    FileStat stat;
+    plugin::FileStat stat;
     const auto database = std::make_shared<Database>();
     Status s = context.files->stat(path.c_str(), &stat);
     if (s.ok()) s = to_status(boltOpen(path.data(), read_only, &database->id));
@@ -121,7 +122,7 @@ class BoltEngine final : public SimpleEngine {
 
   // The file gets its name when it is complete, so a crash leaves the old one or the new one.
   Status replace_file(uintptr_t source) {
-    Files* files = context_.files;
+    plugin::Files* files = context_.files;
     std::string path = context_.directory + "/new";
     (void)files->remove(path.c_str());
     const auto database = std::make_shared<Database>();

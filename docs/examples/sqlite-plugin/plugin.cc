@@ -6,7 +6,8 @@
 
 namespace {
 
-using namespace quorate::plugin;
+namespace plugin = quorate::plugin;
+using plugin::Code, plugin::Status;
 using Connection = std::shared_ptr<sqlite3>;
 using Statement = std::shared_ptr<sqlite3_stmt>;
 
@@ -49,7 +50,7 @@ int start(const Statement& statement, uint32_t keyspace, std::initializer_list<s
 }
 
 // A snapshot is a read transaction on a connection of its own.
-struct SqliteSnapshot final : SimpleSnapshot {
+struct SqliteSnapshot final : plugin::SimpleSnapshot {
   Status scan(uint32_t keyspace, std::string_view begin, const Visitor& visit) override {
     if (sqlite3_get_autocommit(db.get())) return {Code::kViewExpired, "an error has ended the transaction"};
     int result = start(select, keyspace, {begin});
@@ -73,7 +74,7 @@ constexpr const char* kSetup = R"(
   PRAGMA wal_autocheckpoint = 0; PRAGMA journal_size_limit = 67108864;
   CREATE TABLE IF NOT EXISTS entries (keyspace INT, key BLOB, value BLOB, UNIQUE (keyspace, key));)";
 
-class SqliteEngine final : public SimpleEngine {
+class SqliteEngine final : public plugin::SimpleEngine {
  public:
   Status open(const Context& context) override {
     path_ = context.directory + "/data.sqlite";
@@ -104,7 +105,7 @@ class SqliteEngine final : public SimpleEngine {
   }
 
   // A transaction gets its state at its first read, and not at BEGIN.
-  Status snapshot(std::unique_ptr<SimpleSnapshot>* out) override {
+  Status snapshot(std::unique_ptr<plugin::SimpleSnapshot>* out) override {
     auto made = std::make_unique<SqliteSnapshot>();
     Status s = connect(path_, SQLITE_OPEN_READONLY, &made->db);
     if (s.ok()) s = run(made->db, "BEGIN; SELECT 1 FROM entries LIMIT 1");
@@ -115,7 +116,7 @@ class SqliteEngine final : public SimpleEngine {
   }
 
   // The remaining methods are optional.
-  void options(OptionTable& table) override { table.size("cache", &cache_bytes_, 64 << 10, 1 << 30); }
+  void options(plugin::OptionTable& table) override { table.size("cache", &cache_bytes_, 64 << 10, 1 << 30); }
   void statistics(Statistics& figures) override { figures["changes"] = sqlite3_total_changes64(db_.get()); }
   Status compact() override { return run(db_, "PRAGMA incremental_vacuum; PRAGMA wal_checkpoint(TRUNCATE)"); }
 

@@ -7,7 +7,8 @@
 
 namespace {
 
-using namespace quorate::plugin;
+namespace plugin = quorate::plugin;
+using plugin::Code, plugin::Status;
 
 std::string hmac_in_hex(const std::string& key, std::string_view text) {
   unsigned char digest[32];
@@ -19,7 +20,7 @@ std::string hmac_in_hex(const std::string& key, std::string_view text) {
   return hex;
 }
 
-class HmacVerifier final : public SimpleVerifier {
+class HmacVerifier final : public plugin::SimpleVerifier {
  public:
   // A token is hmac:USER:EXPIRY:SIGNATURE. Several threads call this at once, and it may block.
   Status verify(std::string_view token, User* user) const override {
@@ -41,14 +42,16 @@ class HmacVerifier final : public SimpleVerifier {
   }
 
   // The remaining methods are optional.
-  void options(OptionTable& table) override { table.secret("key", &secret_).lists("roles", &users_by_role_); }
-  Status load(Files* files) override {
+  void options(plugin::OptionTable& table) override {
+    table.secret("key", &secret_).lists("roles", &users_by_role_);
+  }
+  Status load(plugin::Files* files) override {
     if (!secret_.is_set()) return {Code::kInvalid, "set the option key or key-file"};
     return secret_.read(files, &key_);
   }
 
  private:
-  Secret secret_;
+  plugin::Secret secret_;
   std::string key_;
   std::map<std::string, std::vector<std::string>> users_by_role_;
 };

@@ -4,7 +4,8 @@
 
 namespace {
 
-using namespace quorate::plugin;
+namespace plugin = quorate::plugin;
+using plugin::Code, plugin::Status;
 using Entries = std::map<std::string, std::string, std::less<>>;  // A key begins with its keyspace.
 
 enum Fault : uint8_t { kNone, kSplitsBatches, kShowsLaterWrites, kScansSigned, kThrowsInWrite };
@@ -13,7 +14,7 @@ std::string stored(uint32_t keyspace, std::string_view key) {
   return std::string(1, static_cast<char>(keyspace)).append(key);
 }
 
-class MapSnapshot final : public SimpleSnapshot {
+class MapSnapshot final : public plugin::SimpleSnapshot {
  public:
   MapSnapshot(std::shared_ptr<const Entries> entries, bool is_signed)
       : entries_(std::move(entries)), is_signed_(is_signed) {}
@@ -42,11 +43,11 @@ class MapSnapshot final : public SimpleSnapshot {
   const bool is_signed_;
 };
 
-class MapEngine final : public SimpleEngine {
+class MapEngine final : public plugin::SimpleEngine {
  public:
   static constexpr uint64_t kCapabilities = 0;
 
-  void options(OptionTable& table) override {
+  void options(plugin::OptionTable& table) override {
     table.choice("fault", &fault_,
                  {"none", "splits-batches", "shows-later-writes", "scans-signed", "throws-in-write"});
   }
@@ -55,9 +56,9 @@ class MapEngine final : public SimpleEngine {
 
   Status open(const Context& context) override {
     context_ = context;
-    Ref<File> file;
+    plugin::Ref<plugin::File> file;
     uint64_t size = 0;
-    Status s = context.files->open((context.directory + "/data").c_str(), kOpenRead, file.out());
+    Status s = context.files->open((context.directory + "/data").c_str(), plugin::kOpenRead, file.out());
     if (s.code() == Code::kNotFound) return {};
     if (s.ok()) s = file->size(&size);
     std::string text(size, '\0');
@@ -86,15 +87,16 @@ class MapEngine final : public SimpleEngine {
       for (const std::string* part : {&key, &value})
         text.append(std::to_string(part->size()) + ":").append(*part);
     const std::string path = context_.directory + "/data", next = path + ".new";
-    Ref<File> file;
-    Status s = context_.files->open(next.c_str(), kOpenWrite | kOpenCreate | kOpenTruncate, file.out());
+    plugin::Ref<plugin::File> file;
+    Status s = context_.files->open(
+        next.c_str(), plugin::kOpenWrite | plugin::kOpenCreate | plugin::kOpenTruncate, file.out());
     if (s.ok()) s = file->append({text.data(), text.size()});
     if (s.ok()) s = file->sync();
     if (s.ok()) s = context_.files->rename(next.c_str(), path.c_str());
     return s.ok() ? context_.files->sync_dir(context_.directory.c_str()) : s;
   }
 
-  Status snapshot(std::unique_ptr<SimpleSnapshot>* out) override {
+  Status snapshot(std::unique_ptr<plugin::SimpleSnapshot>* out) override {
     *out = std::make_unique<MapSnapshot>(current(), fault_ == kScansSigned);
     return {};
   }
