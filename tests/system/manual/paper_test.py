@@ -6,6 +6,7 @@ import csv
 import hashlib
 import json
 import os
+import re
 import shutil
 import sys
 import unittest
@@ -14,7 +15,7 @@ from pathlib import Path
 from unittest import mock
 from xml.etree import ElementTree
 
-from deployment import Deployment, Failed, b64, wait_for
+from deployment import ROOT, Deployment, Failed, b64, wait_for
 
 BUILD = Path(sys.argv.pop(1)).resolve()
 
@@ -38,6 +39,16 @@ class Paper(unittest.TestCase):
 
     def texts(self, plot):
         return [element.text for element in ElementTree.parse(self.out / plot).findall(".//{*}text")]
+
+    def test_the_first_commands_give_a_ranking_with_plots(self):
+        block = re.search(r"```sh\n(.*?)```", (ROOT / "docs/develop/benchmark.md").read_text(), re.S)[1]
+        build, compare = block.splitlines()
+        self.assertRegex(build, r"^\./dev build && ")  # `./dev run` does not build quorate-bench.
+        words = [word for word in compare.split()[1:] if not word.startswith(("--rounds", "--out"))]
+        output = self.bench(*words, "--scale=0.004", "--duration=200ms", "--warmup=0", "--settle=0", "--restart=false")
+        self.assertRegex(output, r"^\nRanking\n.*\n +Throughput +put.* \w+ +\w+ [\d.]+x \(untested\)")
+        self.assertIn("| CPU time | get", (self.out / "tables/ranking.md").read_text())
+        self.assertIn("Throughput (more is better)", self.texts("plots/throughput.svg"))
 
     def test_a_batch_has_the_size_of_a_members(self):
         for flag, puts in (("--val-size=100", 2260), ("--val-size=300000", 1), ("--batch=7", 7)):

@@ -77,7 +77,7 @@ std::vector<std::string> places_of(const Comparison& comparison, size_t workload
 Ranking ranking_of(const Comparison& comparison) {
   Table table(1, std::vector<std::string>{"Figure", "Workload"});
   for (size_t place = 1; place <= comparison.servers.size(); ++place)
-    table[0].push_back(format("%zu.", place));
+    table[0].push_back(format("Rank %zu", place));
   bool has_warnings = false;
   for (const Criterion& criterion : kCriteria) {
     for (size_t i = 0; i < comparison.workloads.size(); ++i) {
@@ -101,7 +101,7 @@ Ranking ranking_of(const Comparison& comparison) {
           ? "One round cannot tell a gap from noise; raise --rounds."
           : "A server's gap to the one before it is \"clear\" if it exceeds the noise between the rounds "
             "(paired t-test, 95 %). More rounds resolve smaller gaps.";
-  if (has_warnings) legend += " (!): read the warnings of this workload.";
+  if (has_warnings) legend += " A workload with (!) has warnings.";
   return {table, legend};
 }
 
