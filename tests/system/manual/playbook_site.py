@@ -79,7 +79,7 @@ class Site:
         return [self.machines[f"10.0.{ending}"] for ending in endings]
 
     def package(self, release, suffix):
-        return "../" + str(next((self.desk.home / release).glob(f"*{suffix}")).relative_to(self.desk.home))
+        return "../" + str(next((self.desk.home / release).glob(f"quorate*{suffix}")).relative_to(self.desk.home))
 
     def admin(self, script):
         return self.client.sh(ADMIN + script)
