@@ -270,6 +270,14 @@ groups:
           summary: "A call to {{ $labels.plugin }} on {{ $labels.instance }} does not end."
           description: Four such calls block all logins through that plugin.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateauthpluginhangs
+      - alert: QuorateAuthPluginFails
+        expr: rate(quorate_auth_plugin_errors_total{job=~".*quorate.*"}[2m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Calls to {{ $labels.plugin }} on {{ $labels.instance }} keep failing."
+          description: Clients that depend on it cannot log in, or get Unavailable.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateauthpluginfails
       - alert: QuorateStandbyBroken
         expr: max by (job) (quorate_standby_role{job=~".*quorate.*", role="broken"}) == 1
         for: 1m

@@ -83,7 +83,7 @@ bool run_scenario(const FaultScenario& scenario, Subject& subject, const std::fu
     if (const Status opened = subject.open(); opened.ok())
       writer.check_contents(writer.synced);
     else
-      require_code(opened, Code::kNoSpace, "open() on the full disk, if it fails,");
+      require_code(opened, Code::kNoSpace, "open() may fail on a full disk, but");
     (void)subject.close();
   }
   repair();

@@ -68,6 +68,16 @@ tests:
         eval_time: 2m
         exp_samples: [{labels: '{alertname="QuorateAuthPluginHangs", instance="stuck"}', value: 1}]
 
+  - name: an auth plugin that keeps failing, and one that has failed once
+    interval: 1m
+    input_series:
+      - {series: 'quorate_auth_plugin_errors_total{job="quorate", instance="down"}', values: 0+3x8}
+      - {series: 'quorate_auth_plugin_errors_total{job="quorate", instance="once"}', values: 0 9+0x7}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: [{labels: '{alertname="QuorateAuthPluginFails", instance="down"}', value: 1}]
+
   - name: targets that leave discovery
     interval: 1m
     input_series:
