@@ -102,8 +102,9 @@ class Vendor(unittest.TestCase):
         audit = self.member.flags["audit-log"] = self.folder / "audit"
         self.configure(TEMPLATE + f"file = '{ROOT}/docs/examples/auth-plugin/users.txt'\nroles.alice = 'others'")
         self.start()
-        # The second name stands for one that a plugin quotes in its reason.
-        for name, cause in (("bob", "no such user"), ("such", "no (unknown user) user")):
+        # The later names stand for one that a plugin quotes in its reason, as it is or in lower case.
+        for name, cause in (("bob", "no such user"), ("such", "no (unknown user) user"),
+                            ("No Such", "(unknown user) user")):
             self.check_failed_login(name, f"plugin auth-file: {cause}")
         self.member.call("auth/user/delete", name="alice")
         self.check_failed_login("alice", "plugin auth-file: none of the account's groups is mapped to a role")

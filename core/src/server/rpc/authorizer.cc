@@ -1,6 +1,7 @@
 #include "server/rpc/authorizer.h"
 
 #include <algorithm>
+#include <cctype>
 #include <utility>
 
 #include "api/ranges.h"
@@ -66,15 +67,20 @@ api::RpcError v2_denial(const ReplicatedState& state, const auth::Identity& iden
 
 constexpr std::string_view kUnknownUser = "(unknown user)";
 
-// A plugin's reason may quote the name. The host has put "plugin NAME: " before it, and has turned each byte
-// that is not printable ASCII into a question mark.
-void hide_name(std::string name, std::string* cause) {
-  if (name.empty()) return;
-  std::ranges::replace_if(
-      name, [](char c) { return c < ' ' || c > '~'; }, '?');
-  for (size_t at = cause->find(": "); (at = cause->find(name, at)) != std::string::npos;
-       at += kUnknownUser.size())
+// A plugin's reason may quote the name, also in another case. The host has put "plugin NAME: " before it, and
+// has turned each byte that is not printable ASCII into a question mark. It also cuts a long reason short, so
+// the beginning of the name counts as a quote.
+void hide_name(std::string_view name, std::string* cause) {
+  constexpr size_t kComparedBytes = 32;
+  const auto folded = [](char c) { return c < ' ' || c > '~' ? '?' : std::tolower(c); };
+  const std::string_view start = name.substr(0, kComparedBytes);
+  if (start.empty()) return;
+  for (size_t at = cause->find(": "); at < cause->size(); ++at) {
+    if (!std::ranges::equal(std::string_view(*cause).substr(at, start.size()), start, {}, folded, folded))
+      continue;
     cause->replace(at, name.size(), kUnknownUser);
+    at += kUnknownUser.size() - 1;
+  }
 }
 
 }  // namespace
