@@ -128,6 +128,7 @@ class BoltEngine final : public plugin::SimpleEngine {
     const auto database = std::make_shared<Database>();
     Status s = to_status(boltOpen(path.data(), false, &database->id));
     if (s.ok()) s = to_status(boltFill(database->id, source, context_.keyspaces));
+    if (!s.ok() && source != 0) s = {Code::kRetryable, s.text()};  // The old file still takes writes.
     if (s.ok()) s = files->rename(path.c_str(), (context_.directory + "/db").c_str());
     if (s.ok()) s = files->sync_dir(context_.directory.c_str());
     if (s.ok())

@@ -24,12 +24,16 @@ TEST(SimpleEngine, HidesNoBugFromTheChecker) {
   expect_broken({"storage", file, only, "fault=scans-signed"}, "scan-order", "scan()");
 }
 
+void use_simple_engine(Engine* engine) {
+  const plugin::Descriptor* loaded = &test::load_plugin(broken("storage-simple"));
+  engine->target.descriptor = [loaded] { return loaded; };
+  engine->target.capabilities = loaded->capabilities;
+}
+
 // After kRetryable, the core would write again to an engine that may hold half a batch.
 TEST(SimpleEngine, AnExceptionEndsTheWritesButNotTheReads) {
   Engine engine("storage-memory", {{"fault", "throws-in-write"}});
-  const plugin::Descriptor* loaded = &test::load_plugin(broken("storage-simple"));
-  engine.target.descriptor = [loaded] { return loaded; };
-  engine.target.capabilities = loaded->capabilities;
+  use_simple_engine(&engine);
   Subject subject(engine.target);
   subject.must_open();
   const Change put = {plugin::WriteKind::kPut, 0, "k", "v"};
@@ -41,6 +45,17 @@ TEST(SimpleEngine, AnExceptionEndsTheWritesButNotTheReads) {
   Answers answers;
   EXPECT_TRUE(subject.view()->get(0, {"k", 1}, &answers).ok());
   EXPECT_EQ(subject.statistics().count("simple.option.fault=throws-in-write"), 1u);
+}
+
+TEST(SimpleEngine, WritesGoOnAfterACompactionThatChangedNothing) {
+  for (const bool throws : {false, true}) {
+    Engine engine("storage-memory", {{"fault", throws ? "throws-in-compact" : "declines-compact"}});
+    use_simple_engine(&engine);
+    Subject subject(engine.target);
+    subject.must_open();
+    EXPECT_EQ(subject.store()->compact(0, {}, {}).code(), throws ? Code::kIo : Code::kRetryable);
+    EXPECT_EQ(subject.write({{plugin::WriteKind::kPut, 0, "k", "v"}}, 1).ok(), !throws);
+  }
 }
 
 constexpr uint64_t kNow = 1000;

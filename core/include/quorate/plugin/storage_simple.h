@@ -63,6 +63,7 @@ class SimpleSnapshot {
 //
 // The methods are [serial], except for snapshot(). Once write(), sync() or compact() has failed or thrown,
 // none of the three is called again, but snapshots must still work. The core then opens the store anew.
+// The only exception is kRetryable from compact().
 class SimpleEngine {
  public:
   struct Context {
@@ -110,7 +111,8 @@ class SimpleEngine {
 
   // Gives the space of deleted entries back to the file system, for a backend that does not do so by itself.
   // Snapshots must stay as they are. One defragmentation calls it several times, so it should return quickly
-  // when there is little to gain.
+  // when there is little to gain. It may return kRetryable if it has left the store as it was, for example
+  // because the disk has no room for a copy. That fails only the defragmentation, and writes go on.
   virtual Status compact() { return {}; }
 
   // Like open(), but it changes no file. Without it, a member cannot start on a full disk unless open() can.
@@ -330,7 +332,13 @@ class SimpleStore final : public Counted<Store> {
     return state_->use(Code::kInvalid, [&](SimpleEngine& engine) {
       if (keyspace >= state_->keyspaces()) return no_keyspace(keyspace);
       const std::scoped_lock lock(sync_mutex_, write_mutex_);
-      return change([&] { return engine.compact(); });
+      Status declined;
+      const Status status = change([&] {
+        Status result = engine.compact();
+        if (result.code() == Code::kRetryable) std::swap(result, declined);
+        return result;
+      });
+      return status.ok() ? declined : status;
     });
   }
 

@@ -8,7 +8,15 @@ namespace plugin = quorate::plugin;
 using plugin::Code, plugin::Status;
 using Entries = std::map<std::string, std::string, std::less<>>;  // A key begins with its keyspace.
 
-enum Fault : uint8_t { kNone, kSplitsBatches, kShowsLaterWrites, kScansSigned, kThrowsInWrite };
+enum Fault : uint8_t {
+  kNone,
+  kSplitsBatches,
+  kShowsLaterWrites,
+  kScansSigned,
+  kThrowsInWrite,
+  kDeclinesCompact,
+  kThrowsInCompact
+};
 
 std::string stored(uint32_t keyspace, std::string_view key) {
   return std::string(1, static_cast<char>(keyspace)).append(key);
@@ -49,7 +57,8 @@ class MapEngine final : public plugin::SimpleEngine {
 
   void options(plugin::OptionTable& table) override {
     table.choice("fault", &fault_,
-                 {"none", "splits-batches", "shows-later-writes", "scans-signed", "throws-in-write"});
+                 {"none", "splits-batches", "shows-later-writes", "scans-signed", "throws-in-write",
+                  "declines-compact", "throws-in-compact"});
   }
   bool syncs_beside_writes() const override { return true; }
   Status open_read_only(const Context& context) override { return open(context); }
@@ -99,6 +108,11 @@ class MapEngine final : public plugin::SimpleEngine {
   Status snapshot(std::unique_ptr<plugin::SimpleSnapshot>* out) override {
     *out = std::make_unique<MapSnapshot>(current(), fault_ == kScansSigned);
     return {};
+  }
+
+  Status compact() override {
+    if (fault_ == kThrowsInCompact) throw std::bad_alloc();
+    return fault_ == kDeclinesCompact ? Status(Code::kRetryable, "there is no room for a copy") : Status();
   }
 
  private:
