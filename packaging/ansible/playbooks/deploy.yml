@@ -5,6 +5,7 @@
 
 - name: Deliver files, and start the members that are down
   hosts: quorate
+  collections: [ansible.legacy, local.quorate]
   gather_facts: false
   become: true
   strategy: linear
@@ -38,6 +39,7 @@
 - name: Add and restart services, one at a time
   hosts: quorate_turns
   serial: 1
+  collections: [ansible.legacy, local.quorate]
   gather_facts: false
   become: true
   strategy: linear
@@ -71,6 +73,7 @@
 
 - name: Report
   hosts: quorate
+  collections: [ansible.legacy, local.quorate]
   gather_facts: false
   become: true
   strategy: linear

@@ -6,6 +6,7 @@
 
 - name: Remove the member
   hosts: quorate
+  collections: [ansible.legacy, local.quorate]
   gather_facts: false
   become: true
   strategy: linear
@@ -46,6 +47,7 @@
 
 - name: Report
   hosts: quorate
+  collections: [ansible.legacy, local.quorate]
   gather_facts: false
   become: true
   strategy: linear

@@ -6,6 +6,7 @@
 
 - name: Restore the cluster
   hosts: quorate
+  collections: [ansible.legacy, local.quorate]
   gather_facts: false
   become: true
   strategy: linear
@@ -44,6 +45,7 @@
 
 - name: Report
   hosts: quorate
+  collections: [ansible.legacy, local.quorate]
   gather_facts: false
   become: true
   strategy: linear

@@ -15,6 +15,7 @@ from playbook_cases import Cluster, Machine, Planned, Refusal
 
 from quorate import calls
 from quorate.callers import Relay
+from quorate.cluster import best_status
 
 REMOVE = {"remove": "n3", "consent": "n3"}
 
@@ -166,6 +167,12 @@ class Relays(Planned):
         self.fetch = lambda source, destination: destination.write_text("da")
         self.assertRaisesRegex(Refusal, "damaged", self.relay.save, write, path, 0)
         self.assertEqual([*self.home.glob("snapshot*"), *self.home.glob("spool")], [])
+
+    def test_the_machine_that_sees_a_quorum_counts(self):
+        healthy = {**vars(self.statuses["main"]), "place": "n3"}
+        alone = {**healthy, "place": "n1", "findings": [{"kind": "no-leader", "member": None}]}
+        self.assertEqual(best_status([{"status": alone}, {"msg": "n2 has failed"}, {"status": healthy}]).place, "n3")
+        self.assertRaisesRegex(Refusal, "n2 has failed", best_status, [{"msg": "n2 has failed"}])
 
     def test_a_member_that_is_up_calls_and_never_an_unknown_machine(self):
         self.assertEqual(self.accepts()["callers"], {})

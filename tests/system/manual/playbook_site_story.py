@@ -36,7 +36,7 @@ def holds_a_key(machine):
 
 class OwnSite(Story):
     STEPS = ["create", "change_nothing", "upgrade", "add_and_remove", "replace", "meet_first_failures", "restore",
-             "end"]
+             "isolate_the_first_machine", "end"]
 
     def setup(self, words):
         """The application has a machine of its own, which gets each new folder."""
@@ -77,10 +77,12 @@ class OwnSite(Story):
         site.admin("quoratectl user add app --no-password; quoratectl user grant-role app root\n"
                    "quoratectl put /app/kept 1; quoratectl put /app/secret hush-hush")
         site.start_writing()
+        wait_for(lambda: site.writer.keys, "a write")
 
     def change_nothing(self):
         output = self.site.play(PLAIN + "deploy")
         assert len(output.splitlines()) <= 60 and not re.search("changed=[1-9]", output), output
+        self.site.fails("was left out: .*Permission denied", PLAIN + "deploy -e ansible_user=stranger")
         self.site.fails("from here.*set quorate_ssh_only", PLAIN + "deploy -e quorate_ssh_only=false")
 
     def upgrade(self):
@@ -172,6 +174,19 @@ class OwnSite(Story):
                          "-e quorate_bump_revision=1000000 -e quorate_consent=main")
         self.check_kept()
         assert all(map(old_data, self.members))
+
+    def isolate_the_first_machine(self):
+        site, (first, *others) = self.site, self.members
+        name = f"n{first.address[-1]}"
+        for machine in others:
+            first.sh(f"ip route add blackhole {machine.address}")
+        for machine in others:
+            wait_for(lambda: "has_leader 0" in first.sh(f"curl -s http://{first.address}:2381/metrics")
+                     and "has_leader 1" in machine.sh(f"curl -s http://{machine.address}:2381/metrics"), "the cut")
+        assert f"remove {name} from main" in site.play(
+            PLAIN + f"remove --check -e quorate_remove={name} -e quorate_consent={name}")
+        for machine in others:
+            first.sh(f"ip route delete blackhole {machine.address}")
 
     def end(self):
         assert "Accepted" in self.bastion.sh("journalctl -q -u sshd")

@@ -62,7 +62,7 @@ n[1:3] ansible_become=false ansible_python_interpreter=/usr/bin/python3
 
     def test_without_our_inventory_a_run_fails_and_with_tags_it_warns(self):
         self.stops("-i quorate-cluster/inventory", None, inventory=None)
-        code, output = self.play(CHANGED, "--tags", "upgrade")
+        code, output = self.play(CHANGED, "--tags", "upgrade", "--limit", "n2")
         self.assertEqual(code, 0, output)
         self.assertRegex(output, "WARNING.*no tags")
 
@@ -111,7 +111,12 @@ class Collection(Site):
         subprocess.run("git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit -qm a",
                        shell=True, cwd=self.home / "clone", check=True, env={"PATH": "/usr/bin"})
         describe_machines(self.install(f"git+file://{self.home}/clone#packaging/ansible"))
-        self.plans(self.play(CHANGED, playbook=self.write("site.yml", SITE % "local.quorate.deploy")))
+        # Ansible seeks short names in the collection that was imported last.
+        other = self.home / ".ansible/collections/ansible_collections/local/other/playbooks"
+        other.mkdir(parents=True)
+        (other / "last.yml").write_text("- {hosts: localhost, gather_facts: false}")
+        site = self.write("site.yml", SITE % "local.quorate.deploy" + "- import_playbook: local.other.last\n")
+        self.stops("ETCD_SNAPSHOT_CONT is not a setting", CLEAN + "      ETCD_SNAPSHOT_CONT: 5\n", playbook=site)
 
 
 if __name__ == "__main__":

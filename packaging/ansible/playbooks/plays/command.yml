@@ -4,10 +4,12 @@
 - name: Check the command
   hosts: >-
     {{ 'quorate_turns' if 'quorate_turns' in groups and 'all' in ansible_run_tags and not ansible_skip_tags
-       else 'localhost' }}
+       else 'localhost,quorate' if 'quorate' in groups and ansible_limit is defined else 'localhost' }}
+  collections: [ansible.legacy, local.quorate]
   gather_facts: false
   any_errors_fatal: true
   tags: always
   tasks:
-    - name: Check the inventory and the tags
+    - name: Check the inventory and the tags # noqa: run-once[task]
       quorate_command: {}
+      run_once: true

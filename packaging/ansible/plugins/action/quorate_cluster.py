@@ -9,6 +9,7 @@ from typing import Any
 sys.path.append(str(Path(__file__).resolve().parents[1] / "module_utils"))
 from quorate.action import Action, plain  # noqa: E402
 from quorate.callers import Caller, Direct, Nobody, Relay  # noqa: E402
+from quorate.cluster import Status  # noqa: E402
 from quorate.layout import Layout  # noqa: E402
 from quorate.operations import Operations  # noqa: E402
 
@@ -18,6 +19,10 @@ class ActionModule(Action):
         layout, inputs, step = self.read_layout(), self.read_inputs(), arguments["step"]
         given = arguments.get("arguments", {})
         if step == "survey":
+            # Within a loop, the registered variable has the result of the item before.
+            before = plain(self.variables.get("quorate_surveys", {}))
+            if before.get("cluster") == given["cluster"] and Status(**before["status"]).has_quorum:
+                return {"cluster": before["cluster"], "status": before["status"]}
             given["serving"] = [one["host"] for one in inputs if one["is_serving"]]
         elif step == "report":
             given["plan"] = plain(self.variables["quorate_result"]["plan"])

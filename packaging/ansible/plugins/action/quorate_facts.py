@@ -25,6 +25,7 @@ class ActionModule(Action):
             layout = self.read_layout()
             if host not in (service.host for service in layout.services):
                 return found
+            self.connect()
             # The lock comes first, so that no other run can outdate the facts.
             if not self._task.check_mode:
                 found["lock_holder"] = self.take_lock(str(arguments["consent"]))

@@ -11,7 +11,7 @@ from typing import Any
 # The installed playbooks are no collection, so a relative import would not find this.
 sys.path.append(str(Path(__file__).resolve().parents[1] / "module_utils"))
 from quorate.action import Action, explain, plain  # noqa: E402
-from quorate.cluster import Status  # noqa: E402
+from quorate.cluster import best_status  # noqa: E402
 from quorate.plan import Request  # noqa: E402
 from quorate.planner import make_plan  # noqa: E402
 from quorate.refusal import Refusal  # noqa: E402
@@ -26,12 +26,8 @@ class ActionModule(Action):
             return {"plan": {"refusals": [cause], "is_idle": False}}
 
     def _plan(self, arguments: dict[str, Any]) -> dict[str, Any]:
-        layout, statuses = self.read_layout(), {}
-        for survey in plain(self.variables["quorate_surveys"]["results"]):
-            if "status" not in survey:
-                raise Refusal(survey["msg"])
-            statuses[survey["item"]] = Status(**survey["status"])
+        layout, surveys = self.read_layout(), plain(self.variables["quorate_surveys"]["results"])
+        statuses = {name: best_status([one for one in surveys if one["item"][0] == name]) for name in layout.clusters}
         request = Request(**{name: str(value) for name, value in arguments["request"].items()})
-        plan = make_plan(layout, self.read_inputs(), {name: statuses[name] for name in layout.clusters}, request,
-                         self._task.check_mode)
+        plan = make_plan(layout, self.read_inputs(), statuses, request, self._task.check_mode)
         return {**plan, "errors": arguments.get("errors") or plan["errors"]}

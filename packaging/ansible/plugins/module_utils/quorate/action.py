@@ -61,8 +61,19 @@ class Action(ActionBase):
             output = f"{result.get('module_stdout', '')}\n{result.get('module_stderr', '')}"
             lines = [line for line in output.splitlines()
                      if line.strip() and not line.startswith(("{", "Shared connection", "Connection to", "debug"))]
-            raise Refusal(lines[-1].strip() if lines else str(result.get("msg")))
+            raise Refusal(lines[-1].strip() if lines else str(result.get("msg") or result.get("exception")))
         return dict(result)
+
+    def connect(self) -> None:
+        """Under `no_log`, Ansible's SSH plugin censors its own errors too. This command has nothing to hide."""
+        context = self._connection._play_context
+        is_hidden, context.no_log = context.no_log, False
+        try:
+            self._low_level_execute_command("true", sudoable=False)
+        except AnsibleError as error:
+            raise Refusal(str(error).strip()) from error
+        finally:
+            context.no_log = is_hidden
 
     def take_lock(self, consent: str) -> dict[str, Any]:
         """Returns the run that holds this host instead, if any."""

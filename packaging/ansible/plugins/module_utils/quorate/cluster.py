@@ -86,6 +86,14 @@ class Status:
         return [finding["message"] for finding in self.findings if forbids(finding)]
 
 
+def best_status(surveys: list[dict[str, Any]]) -> Status:
+    """Of one cluster, which several machines may have asked. A survey that has failed has only a `msg`."""
+    statuses = [Status(**survey["status"]) for survey in surveys if "status" in survey]
+    if not statuses:
+        raise Refusal(surveys[0]["msg"])
+    return max(statuses, key=lambda status: (status.has_quorum, sum(one["state"] == "up" for one in status.members)))
+
+
 def wait_for(obstacles: Callable[[], list[str]], seconds: float) -> list[str]:
     """Returns the obstacles that are left after that time."""
     deadline = time.monotonic() + seconds

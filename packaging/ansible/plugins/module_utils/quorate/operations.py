@@ -32,7 +32,8 @@ class Operations:
     def survey(self, cluster: str, serving: list[str]) -> dict[str, Any]:
         """Returns the `status` for the plan. The `serving` hosts run their members."""
         running = [member for member in self._layout.members_of(cluster) if member.host in serving]
-        return {"changed": False, "status": dataclasses.asdict(self._cluster(cluster).survey(running))}
+        status = self._cluster(cluster).survey(running)
+        return {"changed": False, "cluster": cluster, "status": dataclasses.asdict(status)}
 
     def add_user(self, name: str, cluster: str = "") -> dict[str, Any]:
         """Gives a service the role root."""
@@ -166,7 +167,9 @@ class Operations:
             return [f"The cluster {cluster} has an error that it lacked when the run began. {explain(key, message)}"
                     for key, message in target.status().errors.items() if key not in old_errors]
         failures = wait_for(new_errors, self._check_timeout)
-        lines = target.attempt("status").stdout.splitlines() + (self._end_restore() if plan["restore"] else [])
+        # Ansible quotes each line, so the table's horizontal rules are only noise.
+        lines = [line for line in target.attempt("status").stdout.splitlines() if line and "──" not in line]
+        lines += self._end_restore() if plan["restore"] else []
         if cluster == self._layout.primary and not (failures or plan["failures"] or plan["removed"]):
             upgrade_snapshot.forget_snapshots(self._layout)
-        return {"changed": bool(plan["restore"]), "lines": list(filter(None, lines)), "failures": failures}
+        return {"changed": bool(plan["restore"]), "lines": lines, "failures": failures}

@@ -34,6 +34,7 @@ def _caller_of(plan: Plan, cluster: str) -> str:
     hosts = [host for host in plan.hosts_of(cluster)
              if (host.is_installed and host.machine.version) or host.steps.action]
     hosts.sort(key=lambda host: (host.steps.action in ("join", "retire"), not host.is_installed,
+                                 host.service.host != plan.statuses[cluster].place,
                                  not plan.statuses[cluster].is_up(host.service.name)))
     return hosts[0].service.host if hosts else ""
 
