@@ -114,7 +114,11 @@ class OwnSite(Story):
         site.interrupt(lambda: n4.sh("pkill -STOP -f '[q]uoratectl member promote' && echo stopped || :"),
                        LOUD + "deploy", then=lambda: self.check_key(n4))
         wait_for(lambda: not holds_a_key(n4), "the end of the key")
-        site.play(LOUD + "deploy")
+        # Ansible seeks short names in the collection that was imported last.
+        site.desk.sh("""other=.ansible/collections/ansible_collections/local/other/playbooks; mkdir -p $other
+                        echo '- {hosts: localhost, gather_facts: false}' >$other/last.yml
+                        printf -- '- import_playbook: local.%s\\n' quorate.deploy other.last >site.yml""")
+        site.play("ansible-playbook -vvv --diff site.yml")
         self.members.append(n4)
         assert site.admin("quoratectl status").count("follower") == 3
 

@@ -111,12 +111,7 @@ class Collection(Site):
         subprocess.run("git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit -qm a",
                        shell=True, cwd=self.home / "clone", check=True, env={"PATH": "/usr/bin"})
         describe_machines(self.install(f"git+file://{self.home}/clone#packaging/ansible"))
-        # Ansible seeks short names in the collection that was imported last.
-        other = self.home / ".ansible/collections/ansible_collections/local/other/playbooks"
-        other.mkdir(parents=True)
-        (other / "last.yml").write_text("- {hosts: localhost, gather_facts: false}")
-        site = self.write("site.yml", SITE % "local.quorate.deploy" + "- import_playbook: local.other.last\n")
-        self.stops("ETCD_SNAPSHOT_CONT is not a setting", CLEAN + "      ETCD_SNAPSHOT_CONT: 5\n", playbook=site)
+        self.plans(self.play(CHANGED, playbook=self.write("site.yml", SITE % "local.quorate.deploy")))
 
 
 if __name__ == "__main__":
