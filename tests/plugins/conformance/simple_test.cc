@@ -58,6 +58,15 @@ TEST(SimpleEngine, WritesGoOnAfterACompactionThatChangedNothing) {
   }
 }
 
+TEST(SimpleEngine, AMissingFileIsNoAbsentKey) {
+  Engine engine("storage-memory", {{"fault", "misses-a-file"}});
+  use_simple_engine(&engine);
+  Subject subject(engine.target);
+  subject.must_open();
+  Answers answers;
+  EXPECT_EQ(subject.view()->get(0, {"k", 1}, &answers).code(), Code::kIo);
+}
+
 constexpr uint64_t kNow = 1000;
 
 // The token says what to do.

@@ -200,6 +200,8 @@ class SimpleView final : public Counted<ReadView> {
         sink->entry(0, 1, key, simple_bytes(value));
         result = Status();
       });
+      // An engine may pass on the error for a missing file, which the core would take for an absent key.
+      if (status.code() == Code::kNotFound) return Status(Code::kIo, status.text());
       return status.ok() ? result : status;
     });
   }

@@ -15,7 +15,8 @@ enum Fault : uint8_t {
   kScansSigned,
   kThrowsInWrite,
   kDeclinesCompact,
-  kThrowsInCompact
+  kThrowsInCompact,
+  kMissesAFile
 };
 
 std::string stored(uint32_t keyspace, std::string_view key) {
@@ -51,6 +52,13 @@ class MapSnapshot final : public plugin::SimpleSnapshot {
   const bool is_signed_;
 };
 
+class LostSnapshot final : public plugin::SimpleSnapshot {
+ public:
+  Status scan(uint32_t, std::string_view, const Visitor&) override {
+    return {Code::kNotFound, "no such file"};
+  }
+};
+
 class MapEngine final : public plugin::SimpleEngine {
  public:
   static constexpr uint64_t kCapabilities = 0;
@@ -58,7 +66,7 @@ class MapEngine final : public plugin::SimpleEngine {
   void options(plugin::OptionTable& table) override {
     table.choice("fault", &fault_,
                  {"none", "splits-batches", "shows-later-writes", "scans-signed", "throws-in-write",
-                  "declines-compact", "throws-in-compact"});
+                  "declines-compact", "throws-in-compact", "misses-a-file"});
   }
   bool syncs_beside_writes() const override { return true; }
   Status open_read_only(const Context& context) override { return open(context); }
@@ -107,6 +115,7 @@ class MapEngine final : public plugin::SimpleEngine {
 
   Status snapshot(std::unique_ptr<plugin::SimpleSnapshot>* out) override {
     *out = std::make_unique<MapSnapshot>(current(), fault_ == kScansSigned);
+    if (fault_ == kMissesAFile) *out = std::make_unique<LostSnapshot>();
     return {};
   }
 
