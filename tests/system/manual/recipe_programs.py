@@ -1,0 +1,325 @@
+"""Runs the Go and Python programs of docs/recipes from their pages, as scripts/soak.d/43-recipes does.
+
+usage: recipe_programs.py QUORATE [Go | Python | TEST]...
+
+Each case has three members, kills their leader, and causes the failure that its page names.
+"""
+import base64
+import contextlib
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+sys.path.append(str(ROOT / "tests/support/python"))
+from cluster import Cluster  # noqa: E402
+from member import wait_until  # noqa: E402
+
+BINARY = os.path.abspath(sys.argv.pop(1))
+PAGES = ROOT / "docs/recipes"
+
+
+def encode(text):
+    return base64.b64encode(text.encode()).decode()
+
+
+def save_sources(folder, language, suffix):
+    """Saves each page's code under the name that the page gives. Returns the names of the programs."""
+    for path in PAGES.glob("*.md"):
+        page = path.read_text()
+        [code] = re.findall(rf"^```{language}\n(.*?)^```$", page, re.M | re.S)
+        [name] = re.findall(rf"ave this as `(\w+\.{suffix})`", page)
+        if language == "go":  # the pages indent with spaces
+            code = re.sub(r"^(?:    )+", lambda blanks: "\t" * (len(blanks[0]) // 4), code, flags=re.M)
+        (folder / name).write_text(code)
+    return [path.stem for path in folder.glob(f"*.{suffix}") if path.stem != "common"]
+
+
+class Network(contextlib.AbstractContextManager):
+    """A TCP proxy in front of each member, which stops all traffic at a chosen request."""
+
+    def __init__(self, members, text, skip=0, deliver=False):
+        """Stops at the request that has `text`, after `skip` others. With `deliver`, that request still arrives."""
+        self.patterns, self.skip, self.deliver = (text.encode(), encode(text).encode()), skip, deliver
+        self.stopped, self.flowing, self.connections = threading.Event(), threading.Event(), []
+        self.flowing.set()
+        self.listeners = [socket.create_server(("127.0.0.1", 0)) for _ in members]
+        self.endpoints = [f"127.0.0.1:{listener.getsockname()[1]}" for listener in self.listeners]
+        for listener, member in zip(self.listeners, members):
+            port = int(member.urls["client"].rsplit(":", 1)[1])
+            threading.Thread(target=self.accept, args=(listener, port), daemon=True).start()
+
+    def accept(self, listener, port):
+        with contextlib.suppress(OSError):
+            while True:
+                client, _ = listener.accept()
+                try:
+                    server = socket.create_connection(("127.0.0.1", port))
+                except OSError:
+                    client.close()
+                    continue
+                self.connections += [client, server]
+                for ends in ((client, server, True), (server, client, False)):
+                    threading.Thread(target=self.forward, args=ends, daemon=True).start()
+
+    def forward(self, source, target, is_request):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                if is_request and not self.stopped.is_set() and any(text in data for text in self.patterns):
+                    self.skip -= 1
+                    if self.skip < 0:
+                        self.flowing.clear()
+                        self.stopped.set()
+                        if self.deliver:
+                            target.sendall(data)
+                            continue
+                self.flowing.wait()
+                target.sendall(data)
+        self.shut(source, target)
+
+    @staticmethod
+    def shut(*sockets):
+        for one in sockets:
+            with contextlib.suppress(OSError):
+                one.shutdown(socket.SHUT_RDWR)
+
+    def cut(self):
+        """Loses all that is held back, and lets new connections pass."""
+        self.shut(*self.connections)
+        self.flowing.set()
+
+    def __exit__(self, *_):
+        self.shut(*self.listeners)
+        self.cut()
+        for one in self.listeners + self.connections:
+            one.close()
+
+
+class Program(contextlib.AbstractContextManager):
+    def __init__(self, command, folder, endpoints):
+        self.lines, self.read = [], 0
+        self.errors = tempfile.TemporaryFile("w+")
+        variables = {"ETCDCTL_ENDPOINTS": ",".join(endpoints), "PYTHONUNBUFFERED": "1", "no_proxy": "*"}
+        self.process = subprocess.Popen(command, cwd=folder, env={**os.environ, **variables}, text=True, bufsize=1,
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.errors)
+        self.reader = threading.Thread(target=lambda: [self.lines.append(line.strip()) for line in self.process.stdout])
+        self.reader.start()
+
+    def describe(self):
+        self.errors.seek(0)
+        return f"{self.process.args} printed {self.lines}\n{self.errors.read()}"
+
+    def expect(self, pattern):
+        """Waits for a matching line after the last one that was expected."""
+        def find():
+            has_ended = not self.reader.is_alive()
+            while self.read < len(self.lines):
+                self.read += 1
+                if found := re.fullmatch(pattern, self.lines[self.read - 1]):
+                    return found
+            assert not has_ended, f"no {pattern}: {self.describe()}"
+        try:
+            return wait_until(find, pattern)
+        except TimeoutError:
+            raise AssertionError(f"no {pattern}: {self.describe()}") from None
+
+    def type(self, line):
+        self.process.stdin.write(line + "\n")
+
+    def pause(self):
+        self.process.send_signal(signal.SIGSTOP)
+
+    def resume(self):
+        self.process.send_signal(signal.SIGCONT)
+
+    def finish(self):
+        assert self.process.wait(60) == 0, self.describe()
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.reader.join()
+        self.process.__exit__(None, None, None)
+        self.errors.close()
+
+
+class Recipes:
+    """The cases for both languages. A subclass has `command(name)`."""
+
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(BINARY, 3))
+        self.members = self.cluster.members
+        self.members.sort(key=lambda member: not self.leads(member))  # so that Python talks to the one that is killed
+
+    @staticmethod
+    def leads(member):
+        status = member.call("maintenance/status", {})
+        return status.get("leader") == status["header"]["member_id"]
+
+    def kill_leader(self):
+        leader = wait_until(lambda: next(filter(self.leads, self.members), None), "a leader")
+        leader.kill()
+        self.members = [member for member in self.members if member is not leader]
+        wait_until(lambda: any(map(self.leads, self.members)), "a new leader")
+
+    def start(self, name, *arguments, network=None):
+        endpoints = [member.urls["client"].removeprefix("http://") for member in self.cluster.members]
+        return self.enterContext(Program([*self.command(name), *arguments], self.cluster.folder,
+                                         network.endpoints if network else endpoints))
+
+    def call(self, route, **request):
+        return self.members[-1].call(route, request)
+
+    def values(self, prefix, **options):
+        kvs = self.call("kv/range", key=encode(prefix), range_end=encode(prefix + "~"), **options).get("kvs", [])
+        return [base64.b64decode(kv.get("value", "")).decode() for kv in kvs]
+
+    def put(self, key, value):
+        return int(self.call("kv/put", key=encode(key), value=encode(value))["header"]["revision"])
+
+    def test_an_instance_that_lost_its_lease_registers_again(self):
+        client, first, second = self.start("discovery"), self.start("discovery", "a:1"), self.start("discovery", "b:1")
+        client.expect(r"\[a:1 b:1\]")
+        self.kill_leader()
+        first.pause()
+        client.expect(r"\[b:1\]")
+        first.resume()
+        first.expect("lost the lease")
+        client.expect(r"\[a:1 b:1\]")
+        second.process.kill()
+        client.expect(r"\[a:1\]")
+
+    def test_a_watcher_reloads_after_a_compaction(self):
+        self.put("/config/old", "1")
+        network = self.enterContext(Network(self.members, "/config/", skip=1))  # passes the read, and holds the watch
+        watcher = self.start("config", network=network)
+        self.assertEqual(json.loads(watcher.expect("loaded (.*)")[1]), {"/config/old": "1"})
+        self.assertTrue(network.stopped.wait(60))
+        self.call("kv/deleterange", key=encode("/config/old"))
+        revision = self.put("/config/new", "2")
+        self.call("kv/compaction", revision=revision)
+        for member in self.members:  # a linearizable read waits until the member has applied the compaction
+            member.call("kv/range", {"key": encode("any")})
+        network.flowing.set()
+        self.assertEqual(json.loads(watcher.expect("loaded (.*)")[1]), {"/config/new": "2"})
+        self.kill_leader()
+        self.put("/config/new", "3")
+        watcher.expect(r'\w+ {"/config/new": ?"3"}')
+        self.call("kv/deleterange", key=encode("/config/new"))
+        watcher.expect(r"changed {}")
+
+    def test_an_update_whose_response_is_lost_counts_once(self):
+        network = self.enterContext(Network(self.members, "/markers/", deliver=True))
+        writer = self.start("config", "workers", "100", network=network)
+        wait_until(lambda: self.values("/config/") == ["100"], "the update")
+        others = [self.start("config", "workers", "1") for _ in range(4)]
+        self.kill_leader()
+        self.assertIsNone(writer.process.poll())
+        network.cut()
+        for program in (writer, *others):
+            program.finish()
+        self.assertEqual(self.values("/config/"), ["104"])
+
+    def test_a_paused_holder_is_fenced(self):
+        first = self.start("lock")
+        old = int(first.expect(r"token (\d+)")[1])
+        second = self.start("lock")
+        wait_until(lambda: len(self.values("/locks/report/")) == 2, "the second contender")
+        self.kill_leader()
+        self.assertEqual(second.lines, [])
+        first.pause()
+        first.type("late")
+        new = int(second.expect(r"token (\d+)")[1])
+        second.type("in time")
+        second.expect("stored")
+        first.resume()
+        first.expect("refused")
+        first.finish()
+        second.finish()
+        self.assertGreater(new, old)
+        self.assertEqual(Path(self.cluster.folder, "report").read_text(), f"{new} in time\n")
+        self.assertEqual(self.values("/locks/report/"), [])
+
+    def test_a_paused_leader_cannot_write(self):
+        first = self.start("election", "a")
+        wait_until(lambda: self.values("/schedule", limit=1) == ["a"], "a write of the leader")
+        second = self.start("election", "b")
+        wait_until(lambda: len(self.values("/scheduler/")) == 2, "the second candidate")
+        self.kill_leader()
+        self.assertEqual(second.lines, [])
+        first.pause()
+        wait_until(lambda: self.values("/schedule", limit=1) == ["b"], "a write of the next leader")
+        since = self.put("mark", "")
+        first.resume()
+        first.expect("deposed")
+        for revision in range(since, self.put("mark", "")):
+            self.assertEqual(self.values("/schedule", limit=1, revision=revision), ["b"])
+        second.process.kill()
+        wait_until(lambda: self.values("/schedule", limit=1) == ["a"], "the first leader's second term")
+
+    def test_a_paused_workers_job_gets_one_result(self):
+        for job in ("one", "two"):
+            self.start("jobs", job).finish()
+        first = self.start("jobs")
+        first.expect("job one")
+        second = self.start("jobs")
+        second.expect("job two")
+        self.kill_leader()
+        second.type("two by second")
+        second.expect("finished")
+        first.pause()
+        first.type("one by first")
+        second.expect("job one")
+        first.resume()
+        first.expect("lost the claim")
+        second.type("one by second")
+        second.expect("finished")
+        self.assertCountEqual(self.values("/results/"), ["one by second", "two by second"])
+        self.assertEqual(self.values("/queue/jobs/"), [])
+
+    def test_a_job_whose_response_is_lost_is_added_once(self):
+        network = self.enterContext(Network(self.members, "/markers/", deliver=True))
+        producer, worker = self.start("jobs", "one", network=network), self.start("jobs")
+        worker.expect("job one")
+        worker.type("done")
+        worker.expect("finished")
+        self.kill_leader()
+        self.assertIsNone(producer.process.poll())
+        network.cut()
+        producer.finish()
+        self.assertEqual((self.values("/queue/jobs/"), self.values("/results/")), ([], ["done"]))
+
+
+class Go(Recipes, unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        names = save_sources(cls.folder, "go", "go")
+        [setup] = re.findall(r"^```sh\n(.*?)^```$", (PAGES / "README.md").read_text(), re.M | re.S)
+        builds = [f"go vet common.go {name}.go\ngo build -o {name} common.go {name}.go" for name in names]
+        subprocess.run(["bash", "-ec", "\n".join([setup, "gofmt -d . | diff - /dev/null", *builds])], cwd=cls.folder,
+                       check=True)
+
+    def command(self, name):
+        return [self.folder / name]
+
+
+class Python(Recipes, unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        save_sources(cls.folder, "python", "py")
+
+    def command(self, name):
+        return ["/usr/bin/python3", self.folder / f"{name}.py"]
+
+
+if __name__ == "__main__":
+    unittest.main()
