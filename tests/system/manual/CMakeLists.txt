@@ -24,6 +24,6 @@ foreach(name playbook_plan playbook_slips playbook_members playbook_variables pl
   quorate_add_test_job(manual.${name} 300 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py
     ${PROJECT_BINARY_DIR})
 endforeach()
-foreach(name slips safeguards setup vendor spiffe paper steps sqlite)
+foreach(name slips safeguards setup vendor spiffe paper steps sqlite recipes)
   quorate_add_test_job(manual.${name} 600 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${PROJECT_BINARY_DIR})
 endforeach()

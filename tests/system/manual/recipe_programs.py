@@ -115,7 +115,7 @@ class Program(contextlib.AbstractContextManager):
 
     def describe(self):
         self.errors.seek(0)
-        return f"{self.process.args} printed {self.lines}\n{self.errors.read()}"
+        return f"{self.process.args} printed {self.lines}, status {self.process.poll()}\n{self.errors.read()}"
 
     def expect(self, pattern):
         """Waits for a matching line after the last one that was expected."""

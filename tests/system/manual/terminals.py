@@ -15,8 +15,8 @@ import time
 from pathlib import Path
 
 TIMEOUT = 90
-# They change nothing, and show a state that the cluster only reaches after a moment.
-REPEATED = ("quoratectl status", "quoratectl get /app/session")
+# It changes nothing, and shows a state that the cluster only reaches after a moment.
+REPEATED = "quoratectl status"
 
 
 def steps_of(page):
@@ -104,7 +104,7 @@ def take_step(terminal, typed, lines, keeps_running):
         has_ended, output = terminal.is_idle(), terminal.output()
         if (has_ended or keeps_running) and match(terminal.expected, output):
             return
-        if time.monotonic() > deadline or (has_ended and typed not in REPEATED):
+        if time.monotonic() > deadline or (has_ended and typed != REPEATED):
             raise AssertionError("\n".join([f"$ {typed}", "The page has:", *terminal.expected, "It printed:", output]))
         if has_ended:
             terminal.type(typed)
