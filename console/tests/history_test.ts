@@ -56,7 +56,7 @@ export function historyTests() {
     const labels = await write("/lock", [...Array.from({ length: 12 }, () => ["held", undefined]).flat(), "held"]);
     await open("keys?key=/lock&view=history", async (page) => {
       await hasSteps(page, labels.slice(0, 1));
-      await click(page, "Search before this creation");
+      await click(page, "Look for older, deleted versions");
       for (const shown of [10, 20]) {
         await hasSteps(page, labels.slice(0, shown));
         await click(page, "Show older versions");

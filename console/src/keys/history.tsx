@@ -73,7 +73,7 @@ function SearchState({ search: { compacted, error }, onSearch }: PageProps) {
   if (error) return <Failure error={error} />;
   return onSearch ? (
     <button className="button" onClick={onSearch}>
-      Search before this creation
+      Look for older, deleted versions
     </button>
   ) : (
     <p className="muted" role="status">
