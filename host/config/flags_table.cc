@@ -55,8 +55,8 @@ const std::vector<FlagRow> kFlags = {
     {kMember, "max-wals", kUnsigned, "5", kNoEffect, "How many files of the write-ahead log to keep.",
      "a WAL segment is deleted as soon as it is not needed"},
     {kMember, "snapshot-count", kUnsigned, "10000", kHonoured,
-     "Entries after which the engine is synced and the WAL truncated, at most every 2 s. A sync also follows "
-     "32 MiB of changes or 5 s. 0: 10000."},
+     "Sync the engine and truncate the WAL after this many log entries, but at most every 2 s. The engine is "
+     "also synced after 32 MiB of changes, or after 5 s. 0 means the default."},
     {kMember, "snapshot-catchup-entries", kUnsigned, "5000", kNoEffect,
      "Entries kept for slow followers when the log is truncated.",
      "the log is retained by size; a follower that lags further gets a snapshot"},
@@ -245,7 +245,8 @@ const std::vector<FlagRow> kFlags = {
     {kBehaviour, "compact-hash-check-time", kDuration, "1m", kNoEffect,
      "How often to compare the hashes of compactions.", kComparing},
     {kBehaviour, "compaction-batch-limit", kSigned, "1000", kHonoured,
-     "Revisions deleted in one step of a compaction. Large ones leave the engine 64 steps at a time."},
+     "Old values that one step of a compaction deletes. If they average 1 KiB or more, the deletions of up to "
+     "64 steps are sent to the engine together."},
     {kBehaviour, "compaction-sleep-interval", kDuration, "10ms", kHonoured,
      "Pause between two steps of a compaction. Unless this flag or --compaction-batch-limit is set, pauses "
      "are skipped to keep up with the writes."},

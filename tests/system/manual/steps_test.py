@@ -133,7 +133,7 @@ class Steps(ShellTest):
 
     def test_the_other_files_and_a_new_engine(self):
         self.create("n1")
-        self.install_plugins("n1", plugins_file("A general cluster"))
+        self.install_plugins("n1", (ROOT / "plugins.toml").read_text())
         self.assertIn("rocksdb", self.check_healthy())
         self.on("n1", "cp ca.crt /etc/quorate/ldap-ca.crt")
         logins = re.sub(r"\w+\.example\.com", f"127.0.0.1:{free_ports(1)[0]}", plugins_file("Company logins"))
