@@ -1,5 +1,5 @@
 # The manual's web site. build-site collects the pages, and runs MkDocs with this file.
-site_name: Quorate
+site_name: !ENV QUORATE_DOCS_NAME
 docs_dir: !ENV QUORATE_DOCS_PAGES
 use_directory_urls: false
 
@@ -9,7 +9,15 @@ theme:
   font: false  # the theme's fonts come from another host
   icon:
     logo: material/database
-  features: [navigation.tabs, navigation.top, content.code.copy]
+  # toc.integrate puts a page's headings into the left column, which leaves the width to code and tables.
+  features: [navigation.tabs, navigation.top, toc.integrate, content.code.copy]
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      toggle: {icon: material/weather-night, name: Switch to the dark theme}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      toggle: {icon: material/weather-sunny, name: Switch to the light theme}
 
 extra:
   generator: false
@@ -56,6 +64,7 @@ nav:
           - docs/operate/kubernetes.md
           - docs/operate/kubernetes-recovery.md
           - docs/operate/kubeadm.md
+          - docs/operate/control-planes.md
       - Secure:
           - docs/operate/tls.md
           - docs/operate/certificates.md
@@ -81,6 +90,13 @@ nav:
           - docs/operate/troubleshooting.md
           - docs/operate/damaged-data.md
           - docs/operate/recovery.md
+  - Recipes:
+      - docs/recipes/README.md
+      - docs/recipes/service-discovery.md
+      - docs/recipes/configuration.md
+      - docs/recipes/lock.md
+      - docs/recipes/election.md
+      - docs/recipes/queue.md
   - Develop:
       - docs/develop/languages.md
       - docs/develop/client.md

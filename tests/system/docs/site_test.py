@@ -76,20 +76,28 @@ class Site(unittest.TestCase):
         for page, anchor in links:
             self.assertIn(f'id="{anchor}"', (self.site / f"{page}.html").read_text(), anchor)
 
-    def test_search_in_a_phones_window(self):
-        browser = self.enterContext(Browser())
-        browser.open(self.url + "docs/operate/backends.html", width=390)
-        self.assertLessEqual(browser.evaluate("document.documentElement.scrollWidth"), 390)
+    def open_search(self, browser):
         browser.evaluate("document.querySelector('.md-header label[for=__search]').click()")
         # In Material 8.2, the search never starts if a query is typed before its worker has loaded.
         wait_until(lambda: "Type to start" in browser.evaluate(
             "document.querySelector('.md-search-result__meta').textContent"), "the search to be ready", 90, pause=0.2)
 
+    def search(self, browser, query, section, pages):
         def first_results():
-            links = browser.evaluate("[...document.querySelectorAll('.md-search-result__item')].slice(0, 4)"
+            links = browser.evaluate(f"[...document.querySelectorAll('.md-search-result__item')].slice(0, {pages})"
                                      ".flatMap((page) => [...page.querySelectorAll('a')].map((link) => link.href))")
             return [re.sub(r"\?[^#]*", "", link).removeprefix(self.url + "docs/") for link in links]
 
+        browser.type(".md-search__input", "zzzzzz")  # so that no earlier result counts
+        wait_until(lambda: not first_results(), "the results to vanish", 90)
+        browser.type(".md-search__input", query)
+        wait_until(lambda: section in first_results(), f"the search for {query} to find {section}", 90)
+
+    def test_search_in_a_phones_window(self):
+        browser = self.enterContext(Browser())
+        browser.open(self.url + "docs/operate/backends.html", width=390)
+        self.assertLessEqual(browser.evaluate("document.documentElement.scrollWidth"), 390)
+        self.open_search(browser)
         errors = {error: f"{PATH[5:-3]}.html#{title.lower().replace(',', '').replace(' ', '-')}"
                   for title in SECTIONS for error in errors_in(title)}
         for query, section in [*errors.items(), *{
@@ -103,11 +111,41 @@ class Site(unittest.TestCase):
             "grpc: received message larger than max (3000008 vs. 2097152)": "operate/client-errors.html#too-large",
             "no-spare": "reference/findings.html#no-spare",
         }.items()]:
-            browser.type(".md-search__input", "zzzzzz")  # so that no earlier result counts
-            wait_until(lambda: not first_results(), "the results to vanish", 90)
-            browser.type(".md-search__input", query)
-            wait_until(lambda: section in first_results(), f"the search for {query} to find {section}", 90)
+            self.search(browser, query, section, pages=4)
+        for query, section in {
+            "change engine": "operate/backends.html#changing-the-storage-engine",
+            "watch": "start/concepts.html#watches",
+            "ttl": "start/concepts.html#leases",
+            "lock": "recipes/lock.html",
+            "service discovery": "recipes/service-discovery.html",
+            "defragmentation": "operate/operations.html#defragmentation",
+            "encryption at rest": "operate/security.html#encryption-at-rest",
+            "connection refused": "operate/client-errors.html#connection-refused-or-an-unknown-method",
+        }.items():
+            self.search(browser, query, section, pages=3)
         self.assertEqual([url for url in browser.requests if not url.startswith((self.url, "data:"))], [])
+
+    def test_pages_in_a_laptops_window(self):
+        browser = self.enterContext(Browser())
+        for page in ("index", "docs/architecture", "docs/recipes/index", "docs/start/tutorial"):
+            browser.open(f"{self.url}{page}.html", width=1366)
+            self.assertEqual(browser.evaluate("[...document.querySelectorAll('pre > code')].filter((code) => "
+                                              "code.scrollWidth > code.clientWidth).map((code) => code.textContent)"), [])
+        self.assertRegex(browser.evaluate("document.querySelector('.md-header__topic').innerText"), r"Quorate \d+\.\d+")
+
+        buttons = "[...document.querySelectorAll('[data-clipboard-target]')].filter((button) => button.offsetParent)"
+        wait_until(lambda: browser.evaluate(buttons + ".length"), "the copy buttons")
+        copied = browser.evaluate(buttons + ".map((button) => (button.click(), button.dataset.clipboardText))")
+        self.assertEqual(copied[0], "quoratectl local-cluster --data-dir=demo --port=12379")
+        self.assertIn('quoratectl txn <<END\nvalue("/app/color") = "red"\n\nput /app/color blue\n\nget /app/color\n\nEND',
+                      copied)
+        self.assertNotIn(None, copied)
+
+        browser.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": "dark"}])
+        browser.evaluate("localStorage.clear()")
+        browser.open(self.url + "docs/reference/performance.html", width=1366)
+        wait_until(lambda: browser.evaluate("document.body.dataset.mdColorScheme") == "slate", "the dark theme")
+        self.assertEqual(browser.evaluate("getComputedStyle(document.querySelector('td.figure')).whiteSpace"), "nowrap")
 
 
 if __name__ == "__main__":
