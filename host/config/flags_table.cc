@@ -245,8 +245,8 @@ const std::vector<FlagRow> kFlags = {
     {kBehaviour, "compact-hash-check-time", kDuration, "1m", kNoEffect,
      "How often to compare the hashes of compactions.", kComparing},
     {kBehaviour, "compaction-batch-limit", kSigned, "1000", kHonoured,
-     "Old values that one step of a compaction deletes. If they average 1 KiB or more, the deletions of up to "
-     "64 steps are sent to the engine together."},
+     "Old values that one step of a compaction deletes. If they average 1 KiB or more, the deletions of up "
+     "to 64 steps are sent to the engine together."},
     {kBehaviour, "compaction-sleep-interval", kDuration, "10ms", kHonoured,
      "Pause between two steps of a compaction. Unless this flag or --compaction-batch-limit is set, pauses "
      "are skipped to keep up with the writes."},

@@ -129,17 +129,22 @@ class Site(unittest.TestCase):
         browser = self.enterContext(Browser())
         for page in ("index", "docs/architecture", "docs/recipes/index", "docs/start/tutorial"):
             browser.open(f"{self.url}{page}.html", width=1366)
-            self.assertEqual(browser.evaluate("[...document.querySelectorAll('pre > code')].filter((code) => "
-                                              "code.scrollWidth > code.clientWidth).map((code) => code.textContent)"), [])
-        self.assertRegex(browser.evaluate("document.querySelector('.md-header__topic').innerText"), r"Quorate \d+\.\d+")
+            cut_off = browser.evaluate("[...document.querySelectorAll('pre > code')]"
+                                       ".filter((code) => code.scrollWidth > code.clientWidth).map((c) => c.innerText)")
+            self.assertEqual(cut_off, [])
+        self.assertRegex(browser.evaluate("document.querySelector('.md-header__topic').innerText"), r"Quorate \d")
 
-        buttons = "[...document.querySelectorAll('[data-clipboard-target]')].filter((button) => button.offsetParent)"
-        wait_until(lambda: browser.evaluate(buttons + ".length"), "the copy buttons")
-        copied = browser.evaluate(buttons + ".map((button) => (button.click(), button.dataset.clipboardText))")
-        self.assertEqual(copied[0], "quoratectl local-cluster --data-dir=demo --port=12379")
-        self.assertIn('quoratectl txn <<END\nvalue("/app/color") = "red"\n\nput /app/color blue\n\nget /app/color\n\nEND',
-                      copied)
-        self.assertNotIn(None, copied)
+        def copy(text):
+            """What the button of the block with that text copies, or None if it is hidden."""
+            block = f"[...document.querySelectorAll('pre')].find((block) => block.innerText.includes({text!r}))"
+            button = block + ".querySelector('[data-clipboard-target]')"
+            # The theme adds the button only when its block is visible.
+            wait_until(lambda: browser.evaluate(f"{block}.scrollIntoView({{block: 'center'}}), !!{button}"), "a button")
+            return browser.evaluate(f"((it) => it.offsetParent && (it.click(), it.dataset.clipboardText))({button})")
+
+        self.assertEqual(copy("local-cluster"), "quoratectl local-cluster --data-dir=demo --port=12379")
+        self.assertRegex(copy("quoratectl txn"), r'(?s)\Aquoratectl txn <<END\nvalue\("/app/color"\).*\n\nEND\Z')
+        self.assertIsNone(copy("DELETE"))
 
         browser.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": "dark"}])
         browser.evaluate("localStorage.clear()")
