@@ -360,9 +360,7 @@ class ByHand(Story):
         assert not any("ready to serve" in one.sh("journalctl -u quorate") for one in lost)
         survivor.sh(f"""echo ETCD_FORCE_NEW_CLUSTER=true >>{SETTINGS}; systemctl restart quorate
                         sed -i /^ETCD_FORCE_NEW_CLUSTER=/d {SETTINGS}""")
-        replace = page(PLAYBOOK + "replace.yml")
-        site.fails("n3", replace.replace("n3", "n2"))
-        site.play(replace)
+        site.play(page(PLAYBOOK + "replace.yml"))  # n2's refused starts have left no data, so it joins too
         assert site.check_healthy().count("follower") == 2
         self.check_kept()
 
