@@ -2,7 +2,7 @@
 
 usage: recipe_programs.py QUORATE [Go | Python | TEST]...
 
-Each case has three members, kills their leader, and causes the failure that its page names.
+Each case has three members, kills their leader, and causes a failure that a recipe must survive.
 """
 import base64
 import contextlib
@@ -21,7 +21,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "tests/support/python"))
 from cluster import Cluster  # noqa: E402
-from member import wait_until  # noqa: E402
+from member import free_ports, wait_until  # noqa: E402
 
 BINARY = os.path.abspath(sys.argv.pop(1))
 PAGES = ROOT / "docs/recipes"
@@ -169,10 +169,10 @@ class Recipes:
         self.members = [member for member in self.members if member is not leader]
         wait_until(lambda: any(map(self.leads, self.members)), "a new leader")
 
-    def start(self, name, *arguments, network=None):
-        endpoints = [member.urls["client"].removeprefix("http://") for member in self.cluster.members]
+    def start(self, name, *arguments, network=None, endpoints=None):
+        urls = [member.urls["client"] for member in self.cluster.members]  # with "http://", as local-cluster prints
         return self.enterContext(Program([*self.command(name), *arguments], self.cluster.folder,
-                                         network.endpoints if network else endpoints))
+                                         network.endpoints if network else endpoints or urls))
 
     def call(self, route, **request):
         return self.members[-1].call(route, request)
@@ -246,6 +246,28 @@ class Recipes:
         self.assertGreater(new, old)
         self.assertEqual(Path(self.cluster.folder, "report").read_text(), f"{new} in time\n")
         self.assertEqual(self.values("/locks/report/"), [])
+
+    def test_a_waiter_leaves_a_member_that_is_cut_off(self):
+        leader, follower, third = self.members
+        direct = [leader.urls["client"].removeprefix("http://")]
+        holder, first = self.start("lock", endpoints=direct), self.start("election", "a", endpoints=direct)
+        holder.expect(r"token \d+")
+        first.expect("leading")
+        network = self.enterContext(Network([leader], "never sent"))
+        network.flowing.clear()  # so that the waiters watch at the follower
+        endpoints = [follower.urls["client"].removeprefix("http://"), *network.endpoints]
+        waiter, second = self.start("lock", endpoints=endpoints), self.start("election", "b", endpoints=endpoints)
+        wait_until(lambda: "\netcd_debugging_mvcc_watcher_total 2\n" in follower.get("/metrics")[2], "two watches")
+        network.flowing.set()
+        third.kill()
+        leader.kill()  # and let it go on alone, where the follower does not find it
+        leader.urls["peer"] = f"http://127.0.0.1:{free_ports(1)[0]}"
+        leader.start("--force-new-cluster")
+        leader.wait_for_log()
+        holder.type("done")
+        first.process.kill()
+        waiter.expect(r"token \d+")
+        second.expect("leading")
 
     def test_a_paused_leader_cannot_write(self):
         first = self.start("election", "a")
