@@ -125,17 +125,18 @@ class Program(contextlib.AbstractContextManager):
                 self.read += 1
                 if found := re.fullmatch(pattern, self.lines[self.read - 1]):
                     return found
-            assert not has_ended, f"no {pattern}: {self.describe()}"
+            assert not has_ended, f"ended without {pattern}: {self.describe()}"
         try:
             return wait_until(find, pattern)
         except TimeoutError:
-            raise AssertionError(f"no {pattern}: {self.describe()}") from None
+            raise AssertionError(f"timed out without {pattern}: {self.describe()}") from None
 
     def type(self, line):
         self.process.stdin.write(line + "\n")
 
     def pause(self):
         self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)  # other threads run on until then
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
