@@ -103,8 +103,10 @@ nav:
       - docs/develop/plugin-guide.md
       - docs/develop/auth-plugins.md
       - docs/develop/raft-library.md
+      - docs/develop/how-tested.md
       - docs/develop/testing.md
       - docs/develop/simulator.md
+      - docs/develop/robustness.md
       - docs/develop/benchmark.md
       - CONTRIBUTING.md
       - SECURITY.md
