@@ -352,15 +352,17 @@ class ByHand(Story):
             machine.sh("systemctl stop quorate")
         for machine in lost:
             self.wipe(machine)
-        for machine in lost:
-            wait_for(lambda: machine.unit_property("NRestarts") != "0", "a refused start")
+        for machine in lost:  # a start that fails before it has asked the survivor leaves no files
+            wait_for(lambda: "already been bootstrapped" in machine.sh("journalctl -q -u quorate"), "a refused start")
         site.fails("majority is lost.*recover from n1 as docs/operate/recovery.md", DEPLOY + " -e quorate_create=main")
         survivor.sh("systemctl stop quorate")
         time.sleep(10)  # several elections' time, in which the wiped members have only each other
         assert not any("ready to serve" in one.sh("journalctl -u quorate") for one in lost)
         survivor.sh(f"""echo ETCD_FORCE_NEW_CLUSTER=true >>{SETTINGS}; systemctl restart quorate
                         sed -i /^ETCD_FORCE_NEW_CLUSTER=/d {SETTINGS}""")
-        site.play(page(PLAYBOOK + "replace.yml"))  # n2's refused starts have left no data, so it joins too
+        replace = page(PLAYBOOK + "replace.yml")
+        site.fails("n3", replace.replace("n3", "n2"))
+        site.play(replace)
         assert site.check_healthy().count("follower") == 2
         self.check_kept()
 
