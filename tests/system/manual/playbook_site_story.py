@@ -28,6 +28,10 @@ LOUD = "ansible-playbook -vvv --diff local.quorate."
 MEMBERS = "10.0.0.0/26"
 # The replies are lost, so a connection times out as behind a firewall.
 FIREWALL = "ip rule %s ipproto 6 sport 2380 blackhole"
+HANGING_CTL = """#!/bin/sh
+[ "$2" != promote ] || { touch /tmp/hangs && exec sleep 600; }
+exec /usr/bin/quoratectl "$@"
+"""
 
 
 def holds_a_key(machine):
@@ -111,8 +115,11 @@ class OwnSite(Story):
         """The run is killed during a call that hangs."""
         site, n4 = self.site, self.site.add_machine("10.0.0.4")
         self.setup("n4=10.0.0.4")
-        site.interrupt(lambda: n4.sh("pkill -STOP -f '[q]uoratectl member promote' && echo stopped || :"),
-                       LOUD + "deploy", then=lambda: self.check_key(n4))
+        wrapper = n4.root / ".usr/own/usr/local/bin/quoratectl"
+        wrapper.write_text(HANGING_CTL)
+        wrapper.chmod(0o755)
+        site.interrupt((n4.root / "tmp/hangs").exists, LOUD + "deploy", then=lambda: self.check_key(n4))
+        wrapper.unlink()
         wait_for(lambda: not holds_a_key(n4), "the end of the key")
         # Ansible seeks short names in the collection that was imported last.
         site.desk.sh("""other=.ansible/collections/ansible_collections/local/other/playbooks; mkdir -p $other
