@@ -3,14 +3,9 @@
 #pragma once
 
 #include <cstdint>
-#include <cstdlib>
 
 extern "C" {
-// 0: none. A server has a variable of its own, so that one which a test starts stays sound.
-inline uint32_t quorate_planted_mutant = [] {
-  const char* number = std::getenv("QUORATE_SERVER_MUTANT");
-  return number == nullptr ? 0 : static_cast<uint32_t>(std::strtoul(number, nullptr, 10));
-}();
+inline uint32_t quorate_planted_mutant = 0;  // 0: none
 }
 
 #define QUORATE_MUTANT(n) (quorate_planted_mutant == (n))

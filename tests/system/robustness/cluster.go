@@ -36,6 +36,7 @@ type member struct {
 	client                         *clientv3.Client // for calls that are not recorded
 	process                        *os.Process
 	ended                          chan struct{}
+	state                          *os.ProcessState // once `ended` is closed
 }
 
 // A cluster is used by one goroutine.
@@ -56,14 +57,17 @@ func pause(ctx context.Context, duration time.Duration) {
 	}
 }
 
+// A fatal error ends retry() at once.
+type fatal struct{ error }
+
 // retry repeats an attempt, each with a timeout of its own, until it succeeds or waitTimeout has passed.
 func retry(ctx context.Context, what string, attempt func(context.Context) error) error {
 	for end := time.Now().Add(waitTimeout); ; pause(ctx, pollInterval) {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		err := attempt(call)
 		cancel()
-		if err == nil {
-			return nil
+		if err == nil || errors.As(err, &fatal{}) {
+			return err
 		}
 		if ctx.Err() != nil || time.Now().After(end) {
 			return fmt.Errorf("waited in vain for %s: %w", what, err)
@@ -162,9 +166,11 @@ func (c *cluster) start(state string, members ...*member) error {
 			"--listen-peer-urls=" + m.listenURL, "--initial-advertise-peer-urls=" + m.proxyURL,
 			"--initial-cluster=" + strings.Join(peers, ","), "--initial-cluster-state=" + state})...)
 		// The shell's settings could point a member at another cluster.
-		command.Env = slices.DeleteFunc(os.Environ(), func(one string) bool { return strings.HasPrefix(one, "ETCD_") })
+		command.Env = slices.DeleteFunc(os.Environ(), func(one string) bool {
+			return strings.HasPrefix(one, "ETCD_") || strings.HasPrefix(one, "QUORATE_")
+		})
 		command.Stdout, command.Stderr = log, log
-		command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+		command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 		if err := errors.Join(command.Start(), log.Close()); err != nil {
 			return err
 		}
@@ -172,7 +178,8 @@ func (c *cluster) start(state string, members ...*member) error {
 		m.process, m.ended = command.Process, ended
 		c.network.setProcess(m.index, m.process.Pid)
 		go func() {
-			_ = command.Wait() // most are killed on purpose, and awaitHealth reports the others
+			_ = command.Wait() // stop() and checkRunning() judge the state
+			m.state = command.ProcessState
 			close(ended)
 		}()
 	}
@@ -180,8 +187,13 @@ func (c *cluster) start(state string, members ...*member) error {
 }
 
 func (m *member) kill() {
-	if m.process != nil {
-		_ = m.process.Kill() // it may have ended
+	if m.process == nil {
+		return
+	}
+	select {
+	case <-m.ended:
+	default:
+		_ = syscall.Kill(-m.process.Pid, syscall.SIGKILL) // with a wrapper's children
 		<-m.ended
 	}
 }
@@ -192,33 +204,43 @@ func (m *member) stop() error {
 	}
 	select {
 	case <-m.ended:
+		// etcd raises the signal again.
+		if status := m.state.Sys().(syscall.WaitStatus); !m.state.Success() && status.Signal() != syscall.SIGTERM {
+			return fmt.Errorf("%s has ended with %q after SIGTERM", m.name, m.state)
+		}
 		return nil
 	case <-time.After(waitTimeout):
 		return fmt.Errorf("%s has not stopped after SIGTERM", m.name)
 	}
 }
 
+// checkRunning reports a member that has ended by itself. No fault may be under way.
+func (c *cluster) checkRunning() error {
+	for _, m := range c.members {
+		select {
+		case <-m.ended:
+			log, _ := os.ReadFile(m.data + ".log")
+			lines := strings.Split(strings.TrimSpace(string(log)), "\n")
+			return fatal{fmt.Errorf("%s has ended with %q, and its log ends with: %s", m.name, m.state,
+				lines[len(lines)-1])}
+		default:
+		}
+	}
+	return nil
+}
+
 // awaitHealth returns once each member serves a linearizable read.
 func (c *cluster) awaitHealth(ctx context.Context) error {
 	for _, m := range c.members {
-		var hasEnded bool
 		err := retry(ctx, m.name+" to serve", func(call context.Context) error {
-			select {
-			case <-m.ended:
-				hasEnded = true
-				return nil
-			default:
+			if err := c.checkRunning(); err != nil {
+				return err
 			}
-			// The clients would otherwise wait for seconds before they dial again.
+			// The client would otherwise wait for seconds before it dials again.
 			m.client.ActiveConnection().ResetConnectBackoff()
 			_, err := m.client.Get(call, "health")
 			return err
 		})
-		if hasEnded {
-			log, _ := os.ReadFile(m.data + ".log")
-			lines := strings.Split(strings.TrimSpace(string(log)), "\n")
-			return fmt.Errorf("%s has ended by itself, and its log ends with: %s", m.name, lines[len(lines)-1])
-		}
 		if err != nil {
 			return err
 		}
@@ -230,6 +252,9 @@ func (c *cluster) awaitHealth(ctx context.Context) error {
 func (c *cluster) roles(ctx context.Context) (ordered []*member, ids map[*member]uint64, err error) {
 	err = retry(ctx, "a leader", func(call context.Context) error {
 		ordered, ids = nil, map[*member]uint64{}
+		if err := c.checkRunning(); err != nil {
+			return err
+		}
 		leaders := 0
 		for _, m := range c.members {
 			status, err := m.client.Maintenance.Status(call, m.clientURL)

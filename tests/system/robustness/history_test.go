@@ -182,6 +182,20 @@ func TestARevisionWithoutARequestIsAViolation(t *testing.T) {
 	s.gets(t, violation, "no request explains revision 2")
 }
 
+func TestARoundThatWasBrokenOffNeitherPassesNorIsBlamedForMissingEvents(t *testing.T) {
+	trouble := errors.New("m1 has ended")
+	s := newScript()
+	s.put("a", "1", 0, lost)
+	s.put("b", "2", 0, 3)
+	cut := judge(s.reports(), false, time.Minute, t.TempDir())
+	for found, expected := range map[verdict]outcome{cut: brokenOff, {passed, ""}: brokenOff,
+		{violation, "linearization"}: violation} {
+		if weighed := weigh(found, trouble); weighed.outcome != expected {
+			t.Errorf("%q became %q, and not %s", found, weighed, expected)
+		}
+	}
+}
+
 func TestAHistoryWithoutWritesDoesNotPass(t *testing.T) {
 	newScript().gets(t, inconclusive, "a validator has not run")
 }

@@ -21,6 +21,7 @@ const (
 	inconclusive outcome = "inconclusive"
 	violation    outcome = "VIOLATION"
 	brokenOff    outcome = "BROKEN OFF" // a member has ended by itself, or the cluster has not recovered
+	notStarted   outcome = "NOT STARTED"
 )
 
 // A round with fewer changes says too little.

@@ -83,9 +83,14 @@ func validateAgain(folder string, patience time.Duration) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	found := judge(reports, detail.ExpectUniqueRevision, patience, folder)
+	var trouble error
+	if text, err := os.ReadFile(filepath.Join(folder, troubleFile)); err == nil {
+		trouble = errors.New(string(text))
+	}
+	found := weigh(judge(reports, detail.ExpectUniqueRevision, patience, folder), trouble)
 	fmt.Println(found)
-	codes := map[outcome]int{passed: exitPassed, inconclusive: exitInconclusive, violation: exitFailed}
+	codes := map[outcome]int{passed: exitPassed, inconclusive: exitInconclusive, violation: exitFailed,
+		brokenOff: exitFailed}
 	return codes[found.outcome], nil
 }
 
@@ -94,6 +99,7 @@ func runRounds(ctx context.Context, o options) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	fmt.Println("Judging", planner.server)
 	counts, total := map[outcome]int{}, 0
 	end := time.Now().Add(time.Duration(o.minutes * float64(time.Minute)))
 	for ; total == 0 || total < o.rounds || (o.rounds == 0 && time.Now().Before(end)); total++ {
@@ -109,6 +115,9 @@ func runRounds(ctx context.Context, o options) (int, error) {
 		found := runRound(ctx, plan, folder, o.patience)
 		if ctx.Err() != nil {
 			return 0, errors.Join(errors.New("interrupted"), os.RemoveAll(folder))
+		}
+		if found.outcome == notStarted {
+			return 0, fmt.Errorf("the cluster has not started: %s\nThe members' logs are in %s", found.detail, folder)
 		}
 		fmt.Printf("  %s\n", found)
 		counts[found.outcome]++

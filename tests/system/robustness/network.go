@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -17,6 +18,7 @@ type network struct {
 	changed *sync.Cond
 	cuts    map[[2]int]bool
 	pids    [clusterSize]int
+	known   [clusterSize]bool // a connection was traced to this member's process
 }
 
 func newNetwork() *network {
@@ -35,6 +37,16 @@ func (n *network) change(edit func()) {
 func (n *network) cut(from, to int)       { n.change(func() { n.cuts[[2]int{from, to}] = true }) }
 func (n *network) heal()                  { n.change(func() { clear(n.cuts) }) }
 func (n *network) setProcess(at, pid int) { n.change(func() { n.pids[at] = pid }) }
+
+// checkProcesses fails for a server that runs as a child of the started process, where no cut or signal reaches it.
+func (n *network) checkProcesses() error {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if n.known == [clusterSize]bool{} {
+		return errors.New("no peer connection comes from a process that was started; a wrapper must exec the server")
+	}
+	return nil
+}
 
 // serve relays to the member `to` until the listener is closed.
 func (n *network) serve(listener net.Listener, to int, address string) {
@@ -92,6 +104,7 @@ func (n *network) ownerOf(accepted net.Conn) int {
 		descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
 		for _, descriptor := range descriptors {
 			if target, err := os.Readlink(descriptor); err == nil && target == socket {
+				n.change(func() { n.known[at] = true })
 				return at
 			}
 		}

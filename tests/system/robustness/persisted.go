@@ -38,6 +38,9 @@ func rebuildRequests(reports []report.ClientReport) ([]model.EtcdRequest, error)
 		if found == nil {
 			found = r.findDeletion(revision)
 		}
+		if found == nil && len(r.events[revision]) == 0 {
+			return nil, fmt.Errorf("no request explains revision %d, %s", revision, noEvents)
+		}
 		if found == nil {
 			return nil, fmt.Errorf("no request explains revision %d, whose events are %v", revision, r.events[revision])
 		}
@@ -46,6 +49,8 @@ func rebuildRequests(reports []report.ClientReport) ([]model.EtcdRequest, error)
 	}
 	return requests, nil
 }
+
+const noEvents = "of which no watch has an event"
 
 type keyState struct{ modRevision, lease int64 }
 

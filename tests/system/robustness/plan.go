@@ -59,9 +59,6 @@ func newPlanner(o options) (*planner, error) {
 		if *file == "" {
 			continue
 		}
-		if found, err := exec.LookPath(*file); err == nil {
-			*file = found
-		}
 		if _, err := os.Stat(*file); err != nil {
 			return nil, err
 		}

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/etcd/tests/v3/robustness/report"
@@ -16,13 +18,16 @@ import (
 // Within a round's folder, in the format of etcd's reports.
 const historyFolder = "history"
 
+// Beside it, why the round has not gone as planned.
+const troubleFile = "trouble.txt"
+
 // errNotReached marks a round that was sound as far as it went, but has not tested what it names.
 var errNotReached = errors.New("the round has not reached its path")
 
 func runRound(ctx context.Context, p plan, folder string, patience time.Duration) verdict {
 	reports, trouble := record(ctx, p, folder)
 	if reports == nil || ctx.Err() != nil {
-		return verdict{brokenOff, fmt.Sprint(trouble)}
+		return verdict{notStarted, fmt.Sprint(trouble)}
 	}
 	isUnique := p.profile.traffic.ExpectUniqueRevision()
 	// Before the validation, which may run out of memory.
@@ -32,12 +37,25 @@ func runRound(ctx context.Context, p plan, folder string, patience time.Duration
 		saved.SetClientReports(reports)
 		err = saved.SaveEtcdData()
 	}
-	found := judge(reports, isUnique, patience, folder)
-	switch trouble = errors.Join(trouble, err); {
-	case trouble == nil || found.outcome == violation:
+	if err == nil && trouble != nil {
+		err = os.WriteFile(filepath.Join(folder, troubleFile), []byte(trouble.Error()), 0o644)
+	}
+	if err != nil {
+		return verdict{brokenOff, err.Error()}
+	}
+	return weigh(judge(reports, isUnique, patience, folder), trouble)
+}
+
+// weigh joins the verdict on a history with what has gone wrong while it was recorded.
+func weigh(found verdict, trouble error) verdict {
+	switch {
+	case trouble == nil:
 		return found
-	case err == nil && errors.Is(trouble, errNotReached):
+	case strings.HasPrefix(trouble.Error(), errNotReached.Error()) && found.outcome != violation:
 		return verdict{inconclusive, trouble.Error()}
+	// The watches of a round that was broken off may lack the last events, through no fault of the server's.
+	case found.outcome == violation && !strings.Contains(found.detail, noEvents):
+		return found
 	}
 	return verdict{brokenOff, trouble.Error()}
 }
@@ -53,6 +71,9 @@ func record(ctx context.Context, p plan, folder string) ([]report.ClientReport, 
 	}
 	if err == nil {
 		err = c.awaitHealth(ctx)
+	}
+	if err == nil {
+		err = c.network.checkProcesses()
 	}
 	endpoints := c.endpoints()
 	if err == nil && (p.control == staleRead || p.control == lostEvent) {
@@ -112,5 +133,5 @@ func causeFaults(ctx context.Context, p plan, c *cluster, w *workload) (missed, 
 		}
 	}
 	c.observe(ctx, 1500*time.Millisecond)
-	return missed, nil
+	return missed, c.checkRunning()
 }
