@@ -121,7 +121,7 @@ rocksdb::ColumnFamilyOptions family_options(const Settings& settings, uint32_t k
   // Full tables move on by their size. With a lower count, RocksDB merges those that wait among themselves.
   o.level0_file_num_compaction_trigger = 8;
   if (keyspace != 0) {
-    // Index records are removed at random, so each merge rewrites most of the next level. They are only read
+    // Each flush overlaps the next level, so each merge rewrites much of that. Index records are only read
     // by scans, which many tables hardly slow down. But a merge opens all of them at once, and a member that
     // is short of descriptors still has the default `open_files`.
     const int spare_files = static_cast<int>(settings.open_files) - static_cast<int>(Settings().open_files);

@@ -11,10 +11,10 @@
 namespace quorate::mvcc {
 namespace {
 
-// The removals of large records are collected over several slices, and reach the engine in one batch. An LSM
-// engine rewrites the newest values each time that it merges removals, and large values fill a table quickly.
+// The removals of several slices reach the engine in one batch if the records are large. An LSM engine
+// rewrites the newest values each time that it merges removals, and large values fill a table quickly.
 constexpr uint64_t kLargeRecordBytes = 1024;  // on average
-constexpr uint64_t kMaxCollectedSlices = 64;
+constexpr uint64_t kSlicesOfLargeRecords = 64;
 
 }  // namespace
 
@@ -34,13 +34,9 @@ void HistoryCompaction::load(const std::function<void()>& add) {
   sort_from(buried_, buried);
 }
 
-void HistoryCompaction::found_compacted(const KeyVersion& v) {
-  doomed_.insert(doomed_.end(), {RecordKey(v.mod, v.tombstone), logical_record_size(v)});
-}
-
 void HistoryCompaction::resume() {
   schedule_compaction(options_.compaction_pause_ns);
-  if (doomed_.empty()) return;
+  if (dead_.empty()) return;
   when_scrubbed([log = runtime_.log, revision = state_.compacted] {
     log_info(log, "finished scheduled compaction", {{"compact-revision", revision}});
   });
@@ -50,7 +46,7 @@ void HistoryCompaction::begin() {
   if (!compaction_began_ns_) {
     compaction_began_ns_ = writer_.stopwatch().monotonic_ns();
     compaction_progress_.emplace(runtime_, "removing compacted records", "records");
-    compaction_removed_ = removals_owed_ = 0;
+    compaction_removed_ = steps_owed_ = 0;
     writer_.ledger().forget_removed();
   }
   schedule_compaction(0);
@@ -79,59 +75,59 @@ void HistoryCompaction::schedule_compaction(uint64_t delay_ns) {
 void HistoryCompaction::compaction_slice() {
   const uint64_t began_ns = writer_.stopwatch().monotonic_ns();
   const uint32_t most = buggify("mvcc: a compaction of one record") ? 1 : options_.compaction_batch;
-  uint32_t dropped = remove_records(&doomed_, most);
   const int64_t due = state_.compacted;
   const int64_t limit = std::min(due, pins_.oldest());
   writer_.ledger().forget_before(limit);
-  bool more = !doomed_.empty();
-  while (!more && dropped < most && compact_one(limit, &dropped)) {
+  if (dead_.empty()) horizon_ = limit;
+  uint32_t trimmed = 0;
+  while (trimmed < most && compact_one(std::min(horizon_, limit), &trimmed)) {
   }
-  const bool are_large = collected_bytes_ >= collected_.size() * kLargeRecordBytes ||
-                         buggify("mvcc: removals of small records are collected", 700'000);
-  const bool collects = dropped >= most && are_large && collected_.size() < kMaxCollectedSlices * most;
-  if (!collects) {
-    remove_records(&collected_, UINT32_MAX);
-    collected_bytes_ = 0;
-  }
-  if (dropped != 0 && compaction_progress_) {
-    const auto count_due = [due](const std::deque<Superseded>& queue) {
-      const auto is_due = [due](const Superseded& item) { return item.due <= due; };
-      return static_cast<uint64_t>(std::partition_point(queue.begin(), queue.end(), is_due) - queue.begin());
-    };
-    compaction_removed_ += dropped;
-    compaction_progress_->report(compaction_removed_, compaction_removed_ + doomed_.size() +
-                                                          count_due(superseded_) + count_due(buried_));
-  }
-  writer_.metrics().compacted_records += dropped;
+  // Removals take the memory that clients' writes need while the engine is behind.
+  const bool may_remove = trimmed < most && (!writer_.is_behind() || steps_owed_ >= most);
+  const uint64_t removed = may_remove ? remove_records(most) : 0;
+  if (trimmed + removed != 0) report_progress(removed);
+  writer_.metrics().compacted_records += removed;
   writer_.metrics().compaction_pause.observe(writer_.stopwatch().monotonic_ns() - began_ns);
-  more = more || !collected_.empty() ||
-         (!superseded_.empty() && superseded_.front().due <= state_.compacted) ||
-         (!buried_.empty() && buried_.front().due <= state_.compacted);
+  const bool more = !dead_.empty() || (!superseded_.empty() && superseded_.front().due <= state_.compacted) ||
+                    (!buried_.empty() && buried_.front().due <= state_.compacted);
   if (more)
-    schedule_compaction(pause_after_slice(dropped >= most) *
+    schedule_compaction(pause_after_slice(trimmed, removed, most) *
                         (buggify("mvcc: a compaction takes a break", 500'000) ? 100 : 1));
   else
     compaction_done();
 }
 
-// At a fixed pace, compaction would never end under enough writes. It does not hurry an engine that is
-// behind.
-uint64_t HistoryCompaction::pause_after_slice(bool was_full) {
-  if (!options_.compaction_follows_writes || !was_full || removals_owed_ < options_.compaction_batch ||
-      writer_.kept().bytes() > options_.unsynced_bytes)
-    return options_.compaction_pause_ns;
-  removals_owed_ -= options_.compaction_batch;
-  return 0;
+void HistoryCompaction::report_progress(uint64_t removed) {
+  if (!compaction_progress_) return;
+  const auto count_due = [this](const std::deque<Superseded>& queue) {
+    const auto is_due = [this](const Superseded& item) { return item.due <= state_.compacted; };
+    return static_cast<uint64_t>(std::partition_point(queue.begin(), queue.end(), is_due) - queue.begin());
+  };
+  compaction_removed_ += removed;
+  compaction_progress_->report(
+      compaction_removed_, compaction_removed_ + dead_.count() + count_due(superseded_) + count_due(buried_));
 }
 
-uint32_t HistoryCompaction::remove_records(std::deque<Doomed>* records, uint32_t most) {
-  uint32_t count = 0;
-  for (; !records->empty() && count < most; records->pop_front(), ++count) {
-    writer_.batch().remove_record(records->front().key);
-    QUORATE_ASSERT(records->front().size <= logical_size_, "a record is removed once");
-    logical_size_ -= records->front().size;
-    removed_size_ += records->front().size;
-  }
+// To trim and to remove a slice of records share one pause. The removal gets most of it, because it gives
+// work to the engine. At a fixed pace, compaction would never end under enough writes, so it skips pauses to
+// keep up with them. It does not hurry an engine that is behind.
+uint64_t HistoryCompaction::pause_after_slice(uint64_t trimmed, uint64_t removed, uint32_t most) {
+  steps_owed_ -= std::min(steps_owed_, trimmed + removed);
+  if (trimmed + removed < most) return options_.compaction_pause_ns;
+  if (options_.compaction_follows_writes && steps_owed_ >= most && !writer_.is_behind()) return 0;
+  const uint64_t quarter_ns = options_.compaction_pause_ns / 4;
+  return removed == 0 ? quarter_ns : 3 * quarter_ns * std::max<uint64_t>(removed / most, 1);
+}
+
+uint64_t HistoryCompaction::remove_records(uint32_t most) {
+  const uint64_t bytes_before = dead_.bytes();
+  const bool are_large = bytes_before >= dead_.count() * kLargeRecordBytes;
+  const uint64_t count = std::min(dead_.count(), most * (are_large ? kSlicesOfLargeRecords : 1));
+  for (uint64_t i = 0; i < count; ++i) writer_.batch().remove_record(dead_.take_first());
+  const uint64_t bytes = bytes_before - dead_.bytes();
+  QUORATE_ASSERT(bytes <= logical_size_, "a record is removed once");
+  logical_size_ -= bytes;
+  removed_size_ += bytes;
   if (count != 0) writer_.end_changes();
   return count;
 }
@@ -149,8 +145,7 @@ bool HistoryCompaction::compact_one(int64_t limit, uint32_t* dropped) {
   QUORATE_ASSERT(queue.empty() || queue.front().due >= item.due, "versions are removed in order");
   // Only as far as this item goes: later ones of the same key are still in the queues and must find it.
   index_.trim(item.entry, item.due, [&](const KeyVersion& v) {
-    collected_.push_back({RecordKey(v.mod, v.tombstone), logical_record_size(v)});
-    collected_bytes_ += logical_record_size(v);
+    dead_.add(v);
     cache_.discard(v.ref, v.record_size + kChecksumSize);
     if (prefix_counters_.prefixes()) prefix_counters_.on_compacted(item.entry->key(), v);
     ++*dropped;
@@ -193,8 +188,7 @@ bool HistoryCompaction::is_removing(int64_t compacted) const {
   const auto is_due = [limit](const std::deque<Superseded>& queue) {
     return !queue.empty() && queue.front().due <= limit;
   };
-  return compaction_timer_ != 0 &&
-         (!doomed_.empty() || !collected_.empty() || is_due(superseded_) || is_due(buried_));
+  return compaction_timer_ != 0 && (!dead_.empty() || is_due(superseded_) || is_due(buried_));
 }
 
 }  // namespace quorate::mvcc

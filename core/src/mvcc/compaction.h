@@ -1,6 +1,9 @@
 // Removes what a compaction has superseded from the index, the cache and the engine. It works in slices, from
 // queues that the apply fills, and stops below the oldest running read.
 //
+// A sweep first trims the index up to a fixed revision. It then removes those records from the engine in the
+// order of their revisions, so that an LSM engine rewrites each table once (ADR 59).
+//
 // [loop] Private to mvcc.
 #pragma once
 
@@ -9,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "mvcc/dead_records.h"
 #include "mvcc/engine_writer.h"
 #include "mvcc/index/key_index.h"
 #include "mvcc/read/read_pins.h"
@@ -42,13 +46,13 @@ class HistoryCompaction {
   void added(uint64_t logical_size) { logical_size_ += logical_size; }
   void superseded(KeyEntry* entry, int64_t due) {
     superseded_.push_back({due, entry});
-    if (compaction_began_ns_) removals_owed_ += 2;
+    if (compaction_began_ns_) steps_owed_ += 4;  // to trim and remove two records
   }
   void buried(KeyEntry* entry, int64_t due);  // its newest version is a tombstone
   // Runs `add`, which reports the versions of the next revisions in any order.
   void load(const std::function<void()>& add);
   // A version that the start has found below the compacted revision. A key's must come in ascending order.
-  void found_compacted(const KeyVersion& version);
+  void found_compacted(const KeyVersion& version) { dead_.add(version); }
 
   // After a start: continues the removals that the last process has left.
   void resume();
@@ -62,8 +66,10 @@ class HistoryCompaction {
 
   // Of the records that were added and not removed.
   const uint64_t& logical_size() const { return logical_size_; }
+  // The same without those that have left the index, so that the quota does not wait for the engine.
+  uint64_t size_in_use() const { return logical_size_ - dead_.bytes(); }
   uint64_t removed_size() const { return removed_size_; }  // since the start
-  uint64_t mean_record_size() const { return logical_size_ / (index_.entries() + superseded_.size() + 1); }
+  uint64_t mean_record_size() const { return size_in_use() / (index_.entries() + superseded_.size() + 1); }
 
  private:
   // A version that compactions from `due` on drop: all of its key's versions that are due go with it.
@@ -72,15 +78,11 @@ class HistoryCompaction {
     KeyEntry* entry;
   };
 
-  struct Doomed {
-    RecordKey key;
-    uint64_t size;
-  };
-
   void compaction_slice();
-  uint64_t pause_after_slice(bool was_full);
+  void report_progress(uint64_t removed);
+  uint64_t pause_after_slice(uint64_t trimmed, uint64_t removed, uint32_t most);
   bool compact_one(int64_t limit, uint32_t* dropped);
-  uint32_t remove_records(std::deque<Doomed>* records, uint32_t most);  // from the engine; returns how many
+  uint64_t remove_records(uint32_t most);  // from the engine; returns how many
   void compaction_done();
 
   const Runtime runtime_;
@@ -96,18 +98,16 @@ class HistoryCompaction {
   uint64_t logical_size_ = 0, removed_size_ = 0;
   std::deque<Superseded> superseded_;  // due ascending
   std::deque<Superseded> buried_;      // tombstones, due ascending
-  // Found superseded at recovery: not in the index. A key's in ascending order, and removed in it: were a
-  // tombstone to go before the versions it deletes, a crash between the two would bring the key back.
-  std::deque<Doomed> doomed_;
-  std::deque<Doomed> collected_;  // left the index in this compaction, and are still in the engine
-  uint64_t collected_bytes_ = 0;
+  DeadRecords dead_;
+  // The sweep trims up to here. If it followed later compactions, frequent ones would delay the removals.
+  int64_t horizon_ = -1;
   int64_t scrubbed_ = -1;  // up to here everything superseded is gone
   TimerId compaction_timer_ = 0;
   uint64_t compactions_done_ = 0;
   std::optional<uint64_t> compaction_began_ns_;  // of the one that is under way
   std::optional<telemetry::Progress> compaction_progress_;
   uint64_t compaction_removed_ = 0;  // records
-  uint64_t removals_owed_ = 0;       // that it makes without a pause
+  uint64_t steps_owed_ = 0;          // trims and removals that it needs to keep up with the writes
   std::vector<std::pair<int64_t, Task>> when_scrubbed_;
 };
 

@@ -65,6 +65,10 @@ class EngineWriter {
   bool must_pause_parts() const {
     return engine_.state() == EngineState::kHealthy && kept_.largest_entry_bytes() >= limits_.unsynced_bytes;
   }
+  // Whether a healthy engine has so much to sync that clients' writes may soon be refused.
+  bool is_behind() const {
+    return engine_.state() == EngineState::kHealthy && kept_.bytes() > limits_.unsynced_bytes;
+  }
   // The end of changes that belong to no entry (compaction).
   void end_changes();
 

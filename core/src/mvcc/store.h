@@ -136,6 +136,8 @@ class Store {
   virtual void compact(Apply&, int64_t revision) = 0;
   // Calls `done` once everything up to compacted() is physically gone.
   virtual void when_scrubbed(Task done) = 0;
+  // Whether that work is under way, and no read holds it back.
+  virtual bool is_compacting() const = 0;
 
   // ---- Hashes.
   // CRC-32C exactly as etcd's HashKV (3.7.1) at `revision` (0: current).
@@ -185,7 +187,7 @@ class Store {
 
   // ---- Space.
   virtual uint64_t disk_size() const = 0;     // of the engine; refreshed now and then
-  virtual uint64_t logical_size() const = 0;  // sum of the records' sizes: what the quota counts
+  virtual uint64_t logical_size() const = 0;  // sum of the indexed records' sizes: what the quota counts
   virtual uint64_t keys() const = 0;          // live, after what has been applied in parts
   // Sums logical_size() by prefix (usage/tree.h), from the index, in slices, one scan at a time. `done` is
   // let go of once `wanted` says that nobody waits.
@@ -199,6 +201,8 @@ class Store {
   // Of the batches that are kept until they are synced, which the caller limits: without the largest entry
   // that was applied in parts, so that this keeps nobody else from writing.
   virtual uint64_t retained_bytes() const = 0;
+  // Whether a read takes more than one loop iteration. A cursor whose client has paused counts for a while.
+  virtual bool has_running_reads() const = 0;
   // Since when one slice of a read has been the oldest, and when the oldest write or sync in flight began.
   // On the loop's clock; UINT64_MAX: there is none.
   virtual uint64_t reading_since_ns() const = 0;

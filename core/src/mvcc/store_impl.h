@@ -48,6 +48,7 @@ class StoreImpl final : public Store {
   uint64_t estimate_changes(const ChangeQuery& query) const override;
   void compact(Apply& apply, int64_t revision) override { static_cast<ApplyImpl&>(apply).compact(revision); }
   void when_scrubbed(Task done) override { parts_.compaction.when_scrubbed(std::move(done)); }
+  bool is_compacting() const override { return parts_.compaction.is_removing(parts_.state.compacted); }
   void hash_kv_bumped(int64_t revision, int64_t bump, UniqueFunction<void(const Hash&)> done,
                       UniqueFunction<bool()> wanted) override;
   void hash_all(UniqueFunction<void(const Hash&)> done, UniqueFunction<bool()> wanted) override;
@@ -58,7 +59,7 @@ class StoreImpl final : public Store {
     return parts_.writer.ledger().proof(from, to);
   }
   uint64_t disk_size() const override { return parts_.engine.disk_size(); }
-  uint64_t logical_size() const override { return parts_.compaction.logical_size(); }
+  uint64_t logical_size() const override { return parts_.compaction.size_in_use(); }
   uint64_t keys() const override { return parts_.index.live(); }
   void usage(const UsageQuery& query, UniqueFunction<void(const Usage&)> done,
              UniqueFunction<bool()> wanted) override;
@@ -69,6 +70,7 @@ class StoreImpl final : public Store {
   uint64_t cache_bytes() const override { return parts_.cache.bytes(); }
   Index synced_index() const override { return parts_.writer.synced_index(); }
   uint64_t retained_bytes() const override { return parts_.writer.kept().bytes_beside_largest_entry(); }
+  bool has_running_reads() const override { return parts_.pins.count() != 0; }
   uint64_t reading_since_ns() const override { return parts_.reads.reading_since_ns(); }
   uint64_t writing_since_ns() const override { return parts_.writer.writing_since_ns(); }
   EngineState engine_state() const override { return parts_.engine.state(); }

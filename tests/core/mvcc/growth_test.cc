@@ -85,6 +85,21 @@ TEST_F(Growth, ADeletedKeyTakesOneOlderVersion) {
   EXPECT_EQ(rig_.store->parts().index.verify(), "");
 }
 
+TEST_F(Growth, OnlyALongRangeCountsAsRunning) {
+  ASSERT_TRUE(rig_.open().ok());
+  put(0, 10'000);
+  const auto begin_range = [this](int end) {
+    const std::string first = key(0), last = key(end);
+    rig_.store->range({.interval = api::Interval::of(first, last)}, [](const mvcc::RangeResult&) {});
+  };
+  begin_range(10);
+  EXPECT_FALSE(rig_.store->has_running_reads());
+  begin_range(10'000);
+  EXPECT_TRUE(rig_.store->has_running_reads());
+  rig_.settle();
+  EXPECT_FALSE(rig_.store->has_running_reads());
+}
+
 TEST_F(Growth, CompactionKeepsUpWithTheWrites) { EXPECT_TRUE(compaction_ends_beside(5)); }
 
 TEST_F(Growth, CompactionKeepsItsPaceWithoutWrites) { EXPECT_FALSE(compaction_ends_beside(0)); }
