@@ -37,6 +37,32 @@ TEST_F(ApplyQueueTest, ResponsesLeaveInGroups) {
   EXPECT_TRUE(queue.is_idle());
 }
 
+class SingleMemberApply : public ComponentTest {
+ protected:
+  SingleMemberApply() : ComponentTest(1) {}
+
+  // How many of 100 committed puts are answered in the first loop iteration.
+  size_t first_group() {
+    raft.campaign();
+    drain();
+    apply();
+    for (int i = 0; i < 100; ++i) propose(put_entry("k" + std::to_string(i)));
+    submit();
+    queue.run_soon();
+    const size_t answered = results.size();
+    executor.run_until_idle();
+    EXPECT_EQ(results, Results(100, "ok"));
+    return answered;
+  }
+};
+
+TEST_F(SingleMemberApply, AnswersAllAtOnce) { EXPECT_EQ(first_group(), 100u); }
+
+TEST_F(SingleMemberApply, AnswersInGroupsBesideLongReads) {
+  has_long_reads = true;
+  EXPECT_EQ(first_group(), 64u);
+}
+
 TEST_F(ApplyQueueTest, NoSubscriberSeesAHalfAppliedEntry) {
   begin_large_delete();
   queue.when_applied(Index(1), [&] { results.emplace_back("subscriber"); });

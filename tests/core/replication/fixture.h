@@ -34,6 +34,7 @@ class ComponentTest : public testing::Test {
   };
   using Results = std::vector<std::string>;
 
+  explicit ComponentTest(size_t members = 3) : data(open(members)) {}
   ~ComponentTest() override {
     executor.kill();
     data->state.retire_store();
@@ -130,7 +131,7 @@ class ComponentTest : public testing::Test {
     RaftStorage storage;
     Late<Snapshots> snapshots;
   };
-  std::unique_ptr<Data> open() {
+  std::unique_ptr<Data> open(size_t members) {
     const plugin::Descriptor& plugin =
         test::load_plugin(test::plugin_path(QUORATE_BINARY_DIR, "storage-memory"));
     plugin::Object* object = nullptr;
@@ -150,6 +151,7 @@ class ComponentTest : public testing::Test {
     options.wal_segment_bytes = 256 << 10;
     options.apply_slice_keys = 4;
     options.initial_cluster = {{"a", {"http://a:1"}}, {"b", {"http://b:1"}}, {"c", {"http://c:1"}}};
+    options.initial_cluster.resize(members);
     files->make_dirs("/data");
     auto opened = std::make_unique<Data>(environment, options);
     const plugin::Status status = Bootstrap(opened->env, opened->status, opened->state, opened->storage, [] {
@@ -170,7 +172,7 @@ class ComponentTest : public testing::Test {
   plugin::Ref<test::LogLines> log = plugin::make<test::LogLines>();
   plugin::Ref<test::PluginHost> host = plugin::make<test::PluginHost>(files.get(), log.get());
   plugin::Ref<plugin::Engine> engine;
-  std::unique_ptr<Data> data = open();
+  std::unique_ptr<Data> data;
   raft::RaftCore& raft = *data->storage.raft;
   const MemberId other = api::member_id({"http://b:1"}, data->env.options.cluster_token);
   const MemberId third = api::member_id({"http://c:1"}, data->env.options.cluster_token);
@@ -180,6 +182,7 @@ class ComponentTest : public testing::Test {
   MaybeError denial;  // of every caller
   uint64_t read_sequence = 0;
   int steps = 0;
+  bool has_long_reads = false;
 
   Scheduler scheduler{executor, [this] {
                         ++steps;
@@ -201,7 +204,7 @@ class ComponentTest : public testing::Test {
   Proposals proposals{{scheduler, raft, health, leader, 100'000, kTimeoutNs, 1000,
                        [this](const plugin::Buffer&) { return denial; }}};
   ApplyQueue queue{{scheduler, log.get(), raft, health, proposals, reads, data->state, data->env.slow_log,
-                    *data->env.metrics},
+                    *data->env.metrics, [this] { return has_long_reads; }},
                    {[](std::span<const mvcc::Event>) {}, [] {}, [](const raft::Entry&) {}, [] {},
                     [](const std::string& why) { ADD_FAILURE() << why; }}};
 };

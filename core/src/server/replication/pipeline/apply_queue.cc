@@ -87,7 +87,7 @@ void ApplyQueue::run(uint64_t yielded_ns) {
     }
     if (committed_.empty() || parts_.health.must_pause_apply()) break;
     const bool has_peers = !is_single_member(parts_.raft);
-    if (has_peers && responses_ >= last_response) {
+    if (responses_ >= last_response && (has_peers || parts_.has_long_reads())) {
       yield();
       break;
     }

@@ -1,7 +1,7 @@
 // Applies committed entries in order without holding up the loop, and notifies those who wait for them.
 //
-// It yields within a large entry, while it reads the records that an entry needs, and in a cluster after a
-// few dozen responses (docs/adr/0011-crowds-are-answered-in-parts.md).
+// It yields within a large entry, and while it reads the records that an entry needs. In a cluster, or beside
+// long reads, it also yields after a few dozen responses (docs/adr/0011-crowds-are-answered-in-parts.md).
 //
 // [loop] Borrows its parts; the store must complete no read after the queue is destroyed.
 #pragma once
@@ -36,6 +36,7 @@ class ApplyQueue {
     ReplicatedState& state;
     SlowLog& slow_log;
     telemetry::NodeMetrics& metrics;
+    std::function<bool()> has_long_reads;  // such as lists and catch-ups, which take a step in each iteration
   };
   struct Events {
     std::function<void(std::span<const mvcc::Event>)> on_keys_changed;
