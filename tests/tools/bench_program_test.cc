@@ -675,6 +675,20 @@ TEST_F(Compare, ListsAllPodsBesideTheKubernetesMix) {
   EXPECT_GT(figure("longest_streamed_list_s"), 0);
 }
 
+TEST_F(Compare, ReportsEachOfAFewCompactions) {
+  Command compare = command("--rounds=1 --engines=rocksdb,lmdb --restart=false --duration=2s --warmup=0s");
+  compare.argv.emplace_back(
+      "--custom=few=put --key-space-size=10 --clients=4 --compact-interval=400ms --compact-index-delta=1");
+  const Ended ended = run(compare, kLimit);
+  ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
+  const std::string csv = read_text(out_ + "/results.csv");
+  for (const char* row : {R"("rocksdb",1,merge_cpu_s.compaction_1,)", R"("rocksdb",1,p99_ms.compaction_1,)",
+                          R"("lmdb",1,disk_mib.compaction_1,)"})
+    EXPECT_CONTAINS(csv, row);
+  EXPECT_EQ(csv.find(R"("lmdb",1,merge_cpu)"), csv.npos);
+  EXPECT_EQ(csv.find("compaction_0"), csv.npos);
+}
+
 TEST_F(Compare, CountsTheEventsOfALateWatcherDuringTheLoad) {
   Command compare = command("--engines=rocksdb --restart=false --scale=1 --warmup=0");
   compare.argv.emplace_back(

@@ -56,6 +56,7 @@ class Driver final : public Recorder {
     clear_progress();
     for (Connection* connection : connections_) session_.disconnect(*connection);
     count_unsent();
+    end_period();
     workload_.finish(session_, result_);
     return take_result();
   }
@@ -84,6 +85,7 @@ class Driver final : public Recorder {
     if (due >= begin_) result_.kinds[kind].latency.add(latency);
     if (!measured_[kind]) return;
     if (due >= begin_) result_.latency.add(latency);
+    if (shape_.on_period_end) period_latency_.add(latency);
     if (phase_ == kWarmup) return;
     note_stall(now);
     last_completion_ = now;
@@ -264,10 +266,15 @@ class Driver final : public Recorder {
     if (revision_ <= compaction_.revision + shape_.compact_keep) return;
     compaction_.revision = revision_ - shape_.compact_keep;
     compaction_.running = true;
+    end_period();
     std::string request;
     append_number(request, 1, compaction_.revision);
     session_.control().start(compaction_, {&request, 1});
     session_.flush(session_.control());
+  }
+
+  void end_period() {
+    if (shape_.on_period_end) shape_.on_period_end(std::exchange(period_latency_, {}));
   }
 
   void give_up(uint64_t now) {
@@ -340,6 +347,7 @@ class Driver final : public Recorder {
   const LoadShape shape_;
   Result result_;
   std::vector<bool> measured_;  // by kind
+  Histogram period_latency_;
 
   std::vector<Connection*> connections_;
   std::deque<Client> clients_;

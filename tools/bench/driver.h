@@ -20,6 +20,8 @@ struct LoadShape {
   uint64_t compact_keep = 0;              // revisions
   std::string progress;                   // the label of the progress line; empty: none
   std::function<uint64_t()> server_cpu;   // nanoseconds so far, if known
+  // Optional. It is called before each compaction and at the end, with the latencies since the last call.
+  std::function<void(const Histogram& latency)> on_period_end;
 };
 
 // One operation of a client: a request, and possibly more that depend on its response.

@@ -390,6 +390,19 @@ std::vector<uint64_t> Cluster::loop_cpu_ns() const {
   return times;
 }
 
+uint64_t Cluster::merge_cpu_ns() const {
+  uint64_t sum = 0;
+  for (const Member& member : members_) {
+    std::error_code error;  // threads end meanwhile
+    for (fs::directory_iterator task(format("/proc/%d/task", member.process->pid()), error), end; task != end;
+         task.increment(error)) {
+      if (read_file(task->path() / "comm").starts_with("rocksdb:low"))
+        sum += std::strtoull(read_file(task->path() / "schedstat").c_str(), nullptr, 10);
+    }
+  }
+  return sum;
+}
+
 uint64_t Cluster::read_bytes() const {
   uint64_t sum = 0;
   for (const Member& member : members_) sum += proc_number(member.process->pid(), "io", "rchar");

@@ -100,6 +100,7 @@ class Cluster {
 
   // Sums over all members.
   uint64_t cpu_ns() const;
+  uint64_t merge_cpu_ns() const;                   // of RocksDB's threads for that; 0 with other engines
   uint64_t memory_bytes(const char* field) const;  // of /proc/PID/status
   uint64_t read_bytes() const;  // by system calls since their start, from the page cache too
   uint64_t device_read_bytes() const;

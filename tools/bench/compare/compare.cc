@@ -2,6 +2,7 @@
 
 #include "client/proto.h"
 #include "compare/backup.h"
+#include "compare/compaction_figures.h"
 #include "compare/disk.h"
 #include "compare/engine_figures.h"
 #include "compare/large_store.h"
@@ -100,7 +101,8 @@ const std::vector<NamedWorkload>& named_workloads() {
        "kubernetes --pods=1000000 --nodes=130000 --watchers=3 --list-interval=5m --list-streams --rate=13000 "
        "--duration=15m --compact-interval=5m --compact-index-delta=3000000 --conns=4 --clients=1000"},
       {kPublishedCluster,
-       "That cluster with the writes that Google published for it, for 10 minutes. Not in `all`",
+       "That cluster with the writes that Google published for it, for 10 minutes; --duration=18m has three "
+       "compactions. Not in `all`",
        "kubernetes --pods=1000000 --nodes=130000 --mix=scheduling --watchers=3 --list-interval=10m "
        "--list-limit=10000 --rate=15000 --duration=10m --compact-interval=5m --compact-index-delta=2000000 "
        "--conns=4 --clients=1000"},
@@ -363,8 +365,12 @@ class Trial {
     shape.server_cpu = [&] {  // at the start and at the end of the measured time
       before = std::exchange(after, CpuTimes::now());
       loop_cpu_before_ = std::exchange(loop_cpu_after_, cluster_.loop_cpu_ns());
+      merge_cpu_before_ = std::exchange(merge_cpu_after_, cluster_.merge_cpu_ns());
       return cluster_.cpu_ns();
     };
+    CompactionFigures compactions(cluster_, shape.compact_interval);
+    if (shape.duration != 0 && shape.duration <= CompactionFigures::kMaxCompactions * shape.compact_interval)
+      shape.on_period_end = std::bind_front(&CompactionFigures::end_period, &compactions);
     Session session(cluster_.target(target_options(plan_.arguments)));
     Result result = bench::run(session, *workload_, shape);
     if (!result.errors.empty()) {
@@ -372,6 +378,7 @@ class Trial {
       throw Failure(format("%lu times: %s", count, error.c_str()));
     }
     if (result.latency.count() == 0) throw Failure("no operation was measured; raise --duration");
+    std::ranges::copy(compactions.figures(), std::back_inserter(result.figures));
     if (const std::string busy = busy_warning(before, after, result.server_cpu + result.client_cpu);
         !busy.empty()) {
       fprintf(stderr, "warning: %s\n", busy.c_str());
@@ -403,6 +410,9 @@ class Trial {
       loop_cpu = std::max(loop_cpu, loop_cpu_after_[i] - loop_cpu_before_[i]);
     if (has_event_loop_ && loop_cpu != 0)
       add("loop_cpu_us", "Event loop CPU, us/op", result.per_operation_us(loop_cpu));
+    if (merge_cpu_after_ != merge_cpu_before_)
+      add("merge_cpu_us", "CPU of merges, us/op",
+          result.per_operation_us(merge_cpu_after_ - merge_cpu_before_));
     add("client_cpu_us", "Client CPU, us/op", result.per_operation_us(result.client_cpu));
   }
 
@@ -415,6 +425,7 @@ class Trial {
   Cluster cluster_;
   std::vector<Figure> figures_;
   std::vector<uint64_t> loop_cpu_before_, loop_cpu_after_;
+  uint64_t merge_cpu_before_ = 0, merge_cpu_after_ = 0;
   uint64_t restart_read_bytes_ = 0;
 };
 
