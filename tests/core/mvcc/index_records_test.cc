@@ -6,7 +6,7 @@
 #include <random>
 #include <set>
 
-#include "mvcc/read/revision_set.h"
+#include "mvcc/hash/revision_set.h"
 #include "support/mvcc/store_rig.h"
 #include "support/plugin_host.h"
 

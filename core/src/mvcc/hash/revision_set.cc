@@ -1,4 +1,4 @@
-#include "mvcc/read/revision_set.h"
+#include "mvcc/hash/revision_set.h"
 
 #include <algorithm>
 

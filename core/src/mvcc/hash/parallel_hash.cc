@@ -1,4 +1,4 @@
-#include "mvcc/read/parallel_hash.h"
+#include "mvcc/hash/parallel_hash.h"
 
 #include <deque>
 

@@ -4,8 +4,8 @@
 #include <optional>
 
 #include "mvcc/engine_session.h"
+#include "mvcc/hash/revision_set.h"
 #include "mvcc/ledger.h"
-#include "mvcc/read/revision_set.h"
 
 namespace quorate::mvcc {
 
