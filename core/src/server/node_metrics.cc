@@ -7,6 +7,7 @@
 #include "server/root_setup.h"
 #include "server/rpc/service_context.h"
 #include "server/standby/standby.h"
+#include "server/state/entry_kinds.h"
 #include "telemetry/node_metrics.h"
 
 namespace quorate::server {
@@ -18,25 +19,7 @@ using telemetry::MetricsWriter;
 using telemetry::NodeMetrics;
 using telemetry::PeerMetrics;
 
-// The label `op`, as etcd names its requests.
-std::string operation_name(size_t kind) {
-  constexpr std::array<std::string_view, 15> kNames = {"unknown",
-                                                       "Put",
-                                                       "DeleteRange",
-                                                       "Txn",
-                                                       "Compaction",
-                                                       "LeaseGrant",
-                                                       "LeaseRevoke",
-                                                       "Alarm",
-                                                       "ClusterMemberAttrSet",
-                                                       "ClusterVersionSet",
-                                                       "ForgetMembers",
-                                                       "AuthChange",
-                                                       "Authenticate",
-                                                       "V2Write",
-                                                       "V2Expire"};
-  return kind < kNames.size() ? std::string(kNames[kind]) : std::to_string(kind);
-}
+static_assert(kEntryKinds.size() < NodeMetrics::kEntryKinds);
 
 const telemetry::ByResult& applies(const NodeMetrics& metrics, EntryKind kind) {
   return metrics.applied[static_cast<size_t>(kind)].duration;
@@ -102,9 +85,9 @@ void write_raft(const NodeMonitor::Parts& parts, MetricsWriter* out) {
                m.slow_applies);
   out->gauge("etcd_debugging_auth_revision", "The revision of users and roles.", parts.state.auth.revision());
   out->gauge("quorate_raft_term", "The current term.", parts.raft->term().value);
-  for (size_t kind = 0; kind < m.applied.size(); ++kind) {
-    const std::string op = operation_name(kind);
-    m.applied[kind].duration.for_each([&](const Histogram& histogram, Label success) {
+  for (const EntryKindInfo& row : kEntryKinds) {
+    const std::string_view op = row.metric_label;
+    applies(m, row.kind).for_each([&](const Histogram& histogram, Label success) {
       out->histogram("etcd_server_apply_duration_seconds", "Time to apply an entry.", histogram,
                      {{"op", op}, success, {"version", op.starts_with("V2") ? "v2" : "v3"}});
     });

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "server/state/entry_kinds.h"
 #include "server/state/members_record.h"
 
 namespace quorate::server {
@@ -91,7 +92,7 @@ bool ReadyGate::may_lack_writes() const {
     const raft::Entry& entry = log.at(i);
     if (entry.type != raft::EntryType::kNormal) continue;
     const std::optional<EntryView> view = decode_entry(entry.data);
-    if (view && (view->kind <= EntryKind::kLeaseRevoke || view->kind >= EntryKind::kV2Write)) return true;
+    if (view && info_of(view->kind).at_start == EntryKindInfo::AtStart::kHoldsReads) return true;
   }
   return false;
 }

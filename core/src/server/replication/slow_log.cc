@@ -6,6 +6,7 @@
 #include "api/messages.h"
 #include "auth/identity.h"
 #include "server/state/entry.h"
+#include "server/state/entry_kinds.h"
 #include "server/state/txn.h"
 #include "telemetry/log.h"
 #include "wire/codec.h"
@@ -162,30 +163,18 @@ void SlowLog::slow_apply(uint64_t took, const plugin::Buffer& entry,
   auth::Identity identity;
   if (auto decoded = decode_entry(entry)) {
     if (!auth::decode_identity(decoded->identity, &identity)) identity = {};
-    struct {
-      EntryKind kind;
-      const char* name;
-      std::string (*summary)(std::string_view);
-    } const kKinds[] = {
-        {EntryKind::kPut, "put", summary<api::PutRequest>},
-        {EntryKind::kDeleteRange, "delete_range", summary<api::DeleteRangeRequest>},
-        {EntryKind::kTxn, "txn", summary<api::TxnRequest>},
-        {EntryKind::kCompaction, "compaction", summary<api::CompactionRequest>},
-        {EntryKind::kLeaseGrant, "lease_grant", summary<api::LeaseGrantRequest>},
-        {EntryKind::kLeaseRevoke, "lease_revoke", summary<api::LeaseRevokeRequest>},
-        {EntryKind::kAlarm, "alarm", summary<api::AlarmRequest>},
-        {EntryKind::kPublish, "publish", nullptr},
-        {EntryKind::kClusterVersion, "cluster_version", nullptr},
-        {EntryKind::kAuthChange, "auth_change", nullptr},
-        {EntryKind::kLogin, "authenticate", nullptr},
-        {EntryKind::kV2Write, "v2_write", nullptr},
-        {EntryKind::kV2Expire, "v2_expire", nullptr},
-        {EntryKind::kLeaseCheckpoint, "lease_checkpoint", nullptr},
+    request = info_of(decoded->kind).log_name;
+    const std::pair<EntryKind, std::string (*)(std::string_view)> summaries[] = {
+        {EntryKind::kPut, summary<api::PutRequest>},
+        {EntryKind::kDeleteRange, summary<api::DeleteRangeRequest>},
+        {EntryKind::kTxn, summary<api::TxnRequest>},
+        {EntryKind::kCompaction, summary<api::CompactionRequest>},
+        {EntryKind::kLeaseGrant, summary<api::LeaseGrantRequest>},
+        {EntryKind::kLeaseRevoke, summary<api::LeaseRevokeRequest>},
+        {EntryKind::kAlarm, summary<api::AlarmRequest>},
     };
-    for (const auto& kind : kKinds) {
-      if (kind.kind != decoded->kind) continue;
-      request = kind.name;
-      if (kind.summary != nullptr) request += ":{" + kind.summary(decoded->request) + "}";
+    for (const auto& [kind, summarize] : summaries) {
+      if (kind == decoded->kind) request += ":{" + summarize(decoded->request) + "}";
     }
   }
   took_too_long(took, "", request, "", error ? error->text : "", identity.principal.name);

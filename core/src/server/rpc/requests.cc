@@ -5,6 +5,7 @@
 #include "server/rpc/own_call.h"
 #include "server/rpc/request_limits.h"
 #include "server/rpc/service_context.h"
+#include "server/state/entry_kinds.h"
 #include "wire/primitive.h"
 
 namespace quorate::server {
@@ -36,8 +37,9 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
                        OnOutcome respond) {
   if (proposed_size(request.size(), membership_.self) > max_request_bytes(env_.options, call->caller()))
     return call->finish(api::rpc_error(api::Error::kRequestTooLarge));
+  const bool writes_keys = info_of(kind).route == EntryKindInfo::Route::kKeyWrite;
   router_.serve(
-      std::move(call), kind <= EntryKind::kLeaseRevoke ? Need::kKeyWrite : Need::kOtherWrite,
+      std::move(call), writes_keys ? Need::kKeyWrite : Need::kOtherWrite,
       [this, kind, request = std::move(request), respond = std::move(respond)](UnaryCall& c) mutable {
         propose_here(kind, std::move(request), plugin::Ref<UnaryCall>::share(&c), std::move(respond));
       });

@@ -7,6 +7,7 @@
 #include "auth/policy.h"
 #include "auth/tokens.h"
 #include "base/assert.h"
+#include "server/state/entry_kinds.h"
 #include "server/state/members_record.h"
 #include "server/state/standby_applier.h"
 #include "v2/store.h"
@@ -56,11 +57,16 @@ std::optional<api::RpcError> refusal_by_standby(const EntryView& entry) {
       wire::decode(&alarm, entry.request, arena) == wire::DecodeError::kNone &&
       alarm.action == api::AlarmRequest::AlarmAction::kActivate && alarm.alarm == AlarmType::kCorrupt)
     return refuse("it cannot be fenced before it is promoted");
-  if (entry.kind == EntryKind::kAuthChange) return refuse("change users and roles on its source");
-  if (entry.kind == EntryKind::kV2Write) return refuse("it has no keys of the v2 API");
-  // From a member that has just joined, and has not seen the role yet.
-  if (entry.kind <= EntryKind::kLeaseRevoke || entry.kind == EntryKind::kLeaseCheckpoint)
-    return api::RpcError{api::GrpcCode::kUnavailable, refuse("try again").text};
+  switch (info_of(entry.kind).on_standby) {
+    case EntryKindInfo::OnStandby::kRefuseAuth:
+      return refuse("change users and roles on its source");
+    case EntryKindInfo::OnStandby::kRefuseV2:
+      return refuse("it has no keys of the v2 API");
+    case EntryKindInfo::OnStandby::kRetry:
+      return api::RpcError{api::GrpcCode::kUnavailable, refuse("try again").text};
+    case EntryKindInfo::OnStandby::kApply:
+      break;
+  }
   return std::nullopt;
 }
 

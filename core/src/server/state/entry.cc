@@ -2,6 +2,8 @@
 
 #include <cstring>
 
+#include "server/state/entry_kinds.h"
+
 namespace quorate::server {
 namespace {
 
@@ -67,10 +69,7 @@ std::optional<EntryView> decode_entry(const plugin::Buffer& data) {
   const size_t head = (data.data()[0] & kHasOrigin) != 0 ? 1 + kOriginSize : 1;
   if (data.size() < head) return std::nullopt;
   const uint8_t kind = data.data()[0] & ~(kHasOrigin | kHasIdentity);
-  if (kind < static_cast<uint8_t>(EntryKind::kPut) ||
-      kind > static_cast<uint8_t>(EntryKind::kStandbyCommand)) {
-    return std::nullopt;
-  }
+  if (!is_entry_kind(kind)) return std::nullopt;
   std::string_view rest(data.chars() + head, data.size() - head);
   if ((data.data()[0] & kHasIdentity) == 0) return EntryView{static_cast<EntryKind>(kind), rest, {}};
   if (rest.size() < kIdentitySizeBytes) return std::nullopt;

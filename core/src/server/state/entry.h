@@ -35,8 +35,9 @@ enum class EntryKind : uint8_t {
   // ---- Peer protocol 4
   kLeaseCheckpoint = 16,  // lease::encode_checkpoints()
   // ---- Peer protocol 5
-  kStandbyChanges = 17,  // backup::ChangeBatch, with at most one revision
-  kStandbyCommand = 18,  // StandbyCommand
+  kStandbyChanges = 17,     // backup::ChangeBatch, with at most one revision
+  kStandbyCommand = 18,     // StandbyCommand
+  kLast = kStandbyCommand,  // each kind also needs a row in entry_kinds.h
 };
 
 // `identity`: auth::encode_identity() of who asked, while authentication is enabled; otherwise empty.
