@@ -4,8 +4,7 @@
 // A call is in the list at most once. While the list runs, core may end any call, and so remove it, or defer
 // a call again, which then waits for the next run.
 //
-// [loop] Calls are borrowed until they are removed. `Call` has a bool `in_deferred_list`, which only this
-// changes until then.
+// [loop] Calls are borrowed until they are removed. `Call` has a DeferredSlot `deferred_slot`.
 #pragma once
 
 #include <algorithm>
@@ -15,19 +14,25 @@
 
 namespace quorate::transport {
 
+class DeferredSlot {
+  template <typename Call>
+  friend class DeferredCalls;
+  bool is_listed_ = false;
+};
+
 template <typename Call>
 class DeferredCalls {
  public:
   void add(Call& call) {
-    if (call.in_deferred_list) return;
-    call.in_deferred_list = true;
+    if (call.deferred_slot.is_listed_) return;
+    call.deferred_slot.is_listed_ = true;
     waiting_.push_back(&call);
   }
 
   // Does nothing if the call is not in the list.
   void remove(Call& call) {
-    if (!call.in_deferred_list) return;
-    call.in_deferred_list = false;
+    if (!call.deferred_slot.is_listed_) return;
+    call.deferred_slot.is_listed_ = false;
     for (std::vector<Call*>* calls : {&waiting_, &running_})
       std::replace(calls->begin(), calls->end(), &call, static_cast<Call*>(nullptr));
   }
@@ -40,9 +45,9 @@ class DeferredCalls {
     running_.swap(waiting_);
     for (Call* const call : running_) {
       if (call == nullptr) continue;
-      QUORATE_TRANSPORT_ASSERT(call->in_deferred_list,
+      QUORATE_TRANSPORT_ASSERT(call->deferred_slot.is_listed_,
                                "a call is visited once for each time that it is added");
-      call->in_deferred_list = false;
+      call->deferred_slot.is_listed_ = false;
       visit(call);
     }
     running_.clear();

@@ -4,8 +4,7 @@
 // in batches, since each charge is a call into the host. The ledger never drops anything: what happens over
 // the budget is the session's decision.
 //
-// [loop] `Call` has the counters `accounted` and `unasked`, which only this changes while the session has the
-// call.
+// [loop] `Call` has a MemorySlot `memory_slot`.
 #pragma once
 
 #include <cstdint>
@@ -16,17 +15,30 @@
 
 namespace quorate::transport {
 
+// A call's part of the ledger. It is empty while no session has the call.
+class MemorySlot {
+ public:
+  uint64_t bytes() const { return bytes_; }
+  uint64_t unasked() const { return unasked_; }
+
+ private:
+  template <typename Call>
+  friend class MemoryLedger;
+  uint64_t bytes_ = 0, unasked_ = 0;
+};
+
 template <typename Call>
 class MemoryLedger {
  public:
   // ---- Counting
   // The call holds `bytes` now. Of those, `unasked` have come from the peer and are not with core yet.
   void set(Call& call, uint64_t bytes, uint64_t unasked) {
-    QUORATE_TRANSPORT_ASSERT(unasked <= bytes && call.accounted <= total_,
+    MemorySlot& slot = call.memory_slot;
+    QUORATE_TRANSPORT_ASSERT(unasked <= bytes && slot.bytes_ <= total_,
                              "a part is not larger than its whole");
-    if (bytes > call.accounted) last_grown_ = &call;
-    total_ += bytes - std::exchange(call.accounted, bytes);
-    unasked_ += unasked - std::exchange(call.unasked, unasked);
+    if (bytes > slot.bytes_) last_grown_ = &call;
+    total_ += bytes - std::exchange(slot.bytes_, bytes);
+    unasked_ += unasked - std::exchange(slot.unasked_, unasked);
   }
   // The call leaves the session.
   void remove(Call& call) {

@@ -3,10 +3,15 @@
 
 #include <cstdint>
 
-#include "message_reader.h"
+#include "call_counts.h"
+#include "call_state.h"
+#include "common/deferred_calls.h"
+#include "common/memory_ledger.h"
+#include "incoming.h"
+#include "outgoing.h"
 #include "quorate/plugin/transport.h"
 #include "quorate/plugin/transport_support.h"
-#include "send_queue.h"
+#include "receive_window.h"
 
 namespace quorate::grpc {
 
@@ -21,49 +26,19 @@ struct Call {
   Call* next = nullptr;  // the session's list of calls
   Call* previous = nullptr;
   plugin::StreamReader* reader = nullptr;  // one reference; null after on_end
-  int32_t stream_id = 0;                   // 0: the stream has closed already
+  uint64_t began_ns = 0;
 
-  // Incoming.
-  uint32_t admitted = 0;  // bytes of the large message that is being let in
+  Incoming in;
+  Outgoing out;
+
+  transport::MemorySlot memory_slot;
+  CountSlot count_slot;
+  WindowSlot window_slot;
   uint32_t withheld = 0;  // received, but its window is not opened again
   uint32_t window = 0;    // if it is another than the first one
-  MessageReader in;
-  uint64_t credit = 1;
-  uint64_t began_ns = 0;
-  bool waits_for_room = false;
-  bool has_passed = false;     // it was admitted before larger ones that wait
-  bool is_parked = false;      // a compressed message waits in the session's queue; later bytes are held
-  bool headers_done = false;   // the first block is complete
-  bool remote_closed = false;  // END_STREAM came
-  bool half_close_told = false;
-  bool silent = false;      // neither a message nor the request's end has come
-  bool is_cut = false;      // a small message lacks its end, and counts as noise until that comes
-  bool asked = false;       // its request is there: the end, or all messages that core takes
-  bool in_work = false;     // as `asked`, and no sign of the answer, or not all of a long one
-  bool may_wait = false;    // core is done with what has come: the answer may need a later call
-  bool skips_body = false;  // after an early response the rest of the request is read and dropped
-  bool discarding = false;  // what still arrives is of no use
-
-  // Outgoing.
-  bool started = false;    // HEADERS were submitted
-  bool finishing = false;  // nothing follows what is queued
-  bool deferred = false;   // nghttp2 waits for nghttp2_session_resume_data
-  bool has_body = false;   // nghttp2 asks for the body, or is to be told of more as above
-  bool body_pauses =
-      false;                // what it was given last was all that there was: has_body ends when that has left
-  bool above_mark = false;  // on_writable is owed when the queue falls
-  uint8_t updates_due = 0;  // WINDOW_UPDATEs that are no noise: they answer what was written last
-
-  bool ended = false;  // on_end was called, or there was never a reader
-  bool in_deferred_list = false;
-  bool wants_pump = false;
-  bool wants_writable = false;
-  bool shed = false;        // over the budget: it holds nothing, and waits for its stream to close
-  bool wants_shed = false;  // its answer went over the budget: dropped already, told by the flush
-  SendQueue out;
-  uint64_t accounted = 0;  // bytes this call adds to the session's charge
-  uint64_t unasked = 0;    // of them: what the peer has sent
-  uint32_t request = 0;    // bytes of a large one, while core works on it
+  int32_t stream_id = 0;  // 0: the stream has closed already
+  CallState state;
+  transport::DeferredSlot deferred_slot;
 
   // The body of the outgoing stream may end: adds the trailers on the server's side. True: END_STREAM follows
   // with them, not with the data.

@@ -5,8 +5,7 @@
 // until core asks for another message. An asked call is also in work, until its response begins, the last
 // piece of a long message is queued, or core releases its slot.
 //
-// [loop] `Call` has the flags `silent`, `asked` and `in_work`, and the counter `request`. Only this changes
-// them while the session has the call.
+// [loop] `Call` has a CountSlot `count_slot`.
 #pragma once
 
 #include <cstdint>
@@ -16,14 +15,34 @@
 
 namespace quorate::grpc {
 
+// A call's part of the counts.
+class CountSlot {
+ public:
+  uint32_t request_bytes() const { return request_bytes_; }
+  bool is_released() const { return is_released_; }
+
+ private:
+  template <typename Call>
+  friend class CallCounts;
+  uint32_t request_bytes_ = 0;
+  bool is_silent_ = false, is_asked_ = false, is_in_work_ = false, is_released_ = false;
+};
+
 template <typename Call>
 class CallCounts {
  public:
-  void set_silent(Call& call, bool is_silent) { update(silent_, call.silent, is_silent); }
-  void set_asked(Call& call, bool is_asked) { update(asked_, call.asked, is_asked); }
-  void set_in_work(Call& call, bool is_in_work) { update(in_work_, call.in_work, is_in_work); }
+  void set_silent(Call& call, bool is_silent) { update(silent_, call.count_slot.is_silent_, is_silent); }
+  void set_asked(Call& call, bool is_asked) { update(asked_, call.count_slot.is_asked_, is_asked); }
+  void set_in_work(Call& call, bool is_in_work) { update(in_work_, call.count_slot.is_in_work_, is_in_work); }
+  // Core is done with what has come, and the response may need a later call.
+  void release(Call& call) {
+    call.count_slot.is_released_ = true;
+    set_in_work(call, false);
+  }
   // Core works on a large message of that size, and needs nothing more of the peer to be done with it.
-  void set_request_bytes(Call& call, uint32_t bytes) { update(request_bytes_, call.request, bytes); }
+  void set_request_bytes(Call& call, uint32_t bytes) {
+    update(request_bytes_, call.count_slot.request_bytes_, bytes);
+  }
 
   uint64_t silent() const { return silent_; }
   uint64_t asked() const { return asked_; }

@@ -26,7 +26,7 @@ uint32_t number(std::string_view value, uint32_t otherwise) {
 // ---- ClientCall --------------------
 
 void ClientCall::write(plugin::View<plugin::Buffer> message) noexcept {
-  if (!open() || finishing) return;
+  if (!open() || out.is_finishing()) return;
   const uint64_t size = total_size(message);
   const uint64_t most = session->limits().max_send_message;
   if ((most != 0 && size > most) || size > UINT32_MAX) {
@@ -44,8 +44,8 @@ void ClientCall::request(uint64_t messages) noexcept {
 }
 
 void ClientCall::half_close() noexcept {
-  if (!open() || finishing) return;
-  finishing = true;
+  if (!open() || out.is_finishing()) return;
+  out.finish();
   session->resume(this);
 }
 
@@ -60,7 +60,7 @@ void ClientCall::give_up(EndCause cause, uint32_t code, std::string why) {
   local_cause_ = cause;
   local_code_ = code;
   local_text_ = std::move(why);
-  finishing = true;
+  out.finish();
   in.reset();
   out.clear();
   session->give_up(this);
@@ -111,7 +111,7 @@ Status ClientSessionImpl::open(const plugin::CallInfo& info, plugin::StreamReade
                                           static_cast<Call*>(call.get()));
   if (stream < 0) return Status(Code::kRetryable, std::string("transport-grpc: ") + nghttp2_strerror(stream));
   call->stream_id = stream;
-  call->started = true;
+  call->out.start_with_body();
   reader->retain();
   call->reader = reader;
   link(call.get());
@@ -147,8 +147,8 @@ void ClientSessionImpl::field(Call* base, std::string_view name, std::string_vie
 void ClientSessionImpl::headers_complete(Call* base, bool end_stream) {
   auto* call = static_cast<ClientCall*>(base);
   if (end_stream) return;  // trailers, or an answer without a body: told when the stream has closed
-  if (call->headers_done || call->http_status_ / 100 == 1) return;
-  call->headers_done = true;
+  if (call->in.has_headers() || call->http_status_ / 100 == 1) return;
+  call->in.on_headers();
   if (call->http_status_ == 200 && call->is_grpc_) {
     call->reader->on_headers(call->fields_.view());
     return;
@@ -166,10 +166,10 @@ void ClientSessionImpl::refuse_message(Call* base, uint32_t code, std::string_vi
 
 void ClientSessionImpl::stream_over(Call* base, uint32_t error, bool peer_reset) {
   auto* call = static_cast<ClientCall*>(base);
-  if (call->ended) return detach(call);
+  if (call->state.has_ended()) return detach(call);
   if (call->has_local_end_) {
     end(call, call->local_cause_, call->local_code_, call->local_text_);
-  } else if (call->remote_closed && error == NGHTTP2_NO_ERROR) {
+  } else if (call->in.has_end() && error == NGHTTP2_NO_ERROR) {
     if (call->in.held() != 0) return;  // core has not asked for the last messages yet
     end_of_answer(call);
     return;

@@ -21,7 +21,7 @@ class ClientCall final : public SharedCall<plugin::ClientWriter> {
 
  private:
   friend class ClientSessionImpl;
-  bool open() const { return session != nullptr && !ended; }
+  bool open() const { return session != nullptr && !state.has_ended(); }
   void give_up(plugin::EndCause cause, uint32_t code, std::string text);
 
   HeaderBlock fields_;  // of the latest block

@@ -9,9 +9,8 @@
 //
 // When many first windows have piled up, new calls get a smaller one.
 //
-// [loop] It only decides, and the session opens the windows. Calls are borrowed until leave(). `Call` has the
-// fields `admitted`, `has_passed` and `waits_for_room`, which only this changes until then, and a
-// MessageReader `in`.
+// [loop] It only decides, and the session opens the windows. Calls are borrowed until leave(). `Call` has a
+// WindowSlot `window_slot` and a MessageReader `in`.
 #pragma once
 
 #include <algorithm>
@@ -27,6 +26,20 @@ namespace quorate::grpc {
 // It also limits decompression.
 inline constexpr uint64_t kMaxLargeMessageBytes = 8u << 20;
 
+// Where a call's large message stands.
+class WindowSlot {
+ public:
+  bool is_waiting() const { return state_ == State::kWaiting; }
+  uint32_t admitted_bytes() const { return bytes_; }
+
+ private:
+  template <typename Call>
+  friend class ReceiveWindow;
+  enum class State : uint8_t { kNone, kWaiting, kAdmitted, kPassed };
+  uint32_t bytes_ = 0;
+  State state_ = State::kNone;
+};
+
 template <typename Call>
 class ReceiveWindow {
  public:
@@ -40,11 +53,11 @@ class ReceiveWindow {
 
   // A part of the call's message has arrived.
   Admission admit(Call& call) {
-    if (call.admitted != 0 || !call.in.knows_length() || call.in.announced() <= first_window_)
+    if (call.window_slot.bytes_ != 0 || !call.in.knows_length() || call.in.announced() <= first_window_)
       return Admission::kNotNeeded;
-    if (call.waits_for_room) return Admission::kWaiting;
+    if (call.window_slot.is_waiting()) return Admission::kWaiting;
     if (waiting_.empty() ? try_admit(call) : try_pass(call)) return Admission::kAdmitted;
-    call.waits_for_room = true;
+    call.window_slot.state_ = State::kWaiting;
     waiting_.push_back(&call);
     return Admission::kWaiting;
   }
@@ -52,15 +65,15 @@ class ReceiveWindow {
   // The call's message is done with, or will never be complete. `on_admitted` gets each call that fits now.
   template <typename OnAdmitted>
   void leave(Call& call, const OnAdmitted& on_admitted) {
-    if (call.admitted == 0 && !call.waits_for_room) return;
-    if (std::exchange(call.waits_for_room, false)) std::erase(waiting_, &call);
-    uint32_t& sum = std::exchange(call.has_passed, false) ? passed_bytes_ : admitted_bytes_;
-    QUORATE_TRANSPORT_ASSERT(call.admitted <= sum, "the sum includes each admitted message");
-    sum -= std::exchange(call.admitted, 0);
+    if (call.window_slot.state_ == State::kNone) return;
+    const WindowSlot slot = std::exchange(call.window_slot, {});
+    if (slot.is_waiting()) std::erase(waiting_, &call);
+    uint32_t& sum = slot.state_ == State::kPassed ? passed_bytes_ : admitted_bytes_;
+    QUORATE_TRANSPORT_ASSERT(slot.bytes_ <= sum, "the sum includes each admitted message");
+    sum -= slot.bytes_;
     while (!waiting_.empty() && try_admit(*waiting_.front())) {
       Call* const next = waiting_.front();
       waiting_.pop_front();
-      next->waits_for_room = false;
       on_admitted(next);
     }
   }
@@ -79,20 +92,23 @@ class ReceiveWindow {
   }
 
  private:
+  using State = WindowSlot::State;
+
   bool try_admit(Call& call) {
     const uint64_t bytes = call.in.announced();
     if (admitted_bytes_ != 0 && admitted_bytes_ + bytes > kMaxLargeMessageBytes) return false;
-    call.admitted = static_cast<uint32_t>(bytes);
-    admitted_bytes_ += call.admitted;
+    call.window_slot.state_ = State::kAdmitted;
+    call.window_slot.bytes_ = static_cast<uint32_t>(bytes);
+    admitted_bytes_ += call.window_slot.bytes_;
     return true;
   }
   bool try_pass(Call& call) {
     constexpr uint64_t kMaxPassedBytes = 1u << 20;
     const uint64_t bytes = call.in.announced();
     if (2 * bytes > waiting_.front()->in.announced() || passed_bytes_ + bytes > kMaxPassedBytes) return false;
-    call.admitted = static_cast<uint32_t>(bytes);
-    call.has_passed = true;
-    passed_bytes_ += call.admitted;
+    call.window_slot.state_ = State::kPassed;
+    call.window_slot.bytes_ = static_cast<uint32_t>(bytes);
+    passed_bytes_ += call.window_slot.bytes_;
     return true;
   }
 

@@ -28,19 +28,19 @@ class HttpCall final : public plugin::Counted<plugin::HttpWriter> {
   HttpCall(ServerCall* call, bool is_head) : call_(plugin::Ref<ServerCall>::share(call)), is_head_(is_head) {}
 
   void respond(uint32_t status, View<Header> headers, uint64_t body_size) noexcept override {
-    if (call_->open() && !call_->started) call_->submit_http_head(status, headers, body_size);
+    if (call_->open() && !call_->out.has_started()) call_->submit_http_head(status, headers, body_size);
   }
   void write(View<Buffer> data) noexcept override {
-    if (!call_->open() || call_->wants_shed || is_head_) return;
-    if (!call_->started) return abort();
+    if (!call_->open() || call_->state.is_over_budget() || is_head_) return;
+    if (!call_->out.has_started()) return abort();
     call_->out.append(data);
     call_->session->written(call_.get());
   }
   void write_part(View<Buffer> data) noexcept override { write(data); }
   void begin_message(uint64_t) noexcept override {}
   void finish() noexcept override {
-    if (!call_->open() || call_->wants_shed) return;
-    if (!call_->started) return abort();
+    if (!call_->open() || call_->state.is_over_budget()) return;
+    if (!call_->out.has_started()) return abort();
     call_->finish_http();
   }
   void abort() noexcept override {
@@ -76,19 +76,20 @@ void ServerCall::submit_http_head(uint32_t status, View<Header> headers, uint64_
 }
 
 void ServerCall::finish_http() {
-  finishing = discarding = true;
+  out.finish();
+  in.discard();
   session->set_request(this, 0);
   if (out.bytes() == 0) submit_end_of_body();
   session->resume(this);
 }
 
 void ServerCall::abort_http() {
-  finishing = true;
+  out.finish();
   session->reset_stream(this, NGHTTP2_INTERNAL_ERROR);
 }
 
 void ServerCall::refuse_http(uint32_t status, std::string_view why) {
-  if (started) return abort_http();
+  if (out.has_started()) return abort_http();
   const Header type{bytes("content-type"), bytes("text/plain; charset=utf-8")};
   const Buffer body = Buffer::copy_of(bytes(std::string(why) + "\n"));
   submit_http_head(status, {&type, 1}, body.size());
@@ -112,7 +113,7 @@ void ServerSession::hand_over_http(ServerCall* call, RequestHead* head) {
   std::from_chars(length.data(), length.data() + length.size(), body_size);
   call->is_http_ = true;
   // curl 7.88 discards a complete response if the stream is reset while it uploads.
-  call->skips_body = !length.empty();
+  if (!length.empty()) call->in.read_to_end();
   plugin::HttpReader* reader = nullptr;
   if (method.empty() || request.target.empty() || head->hosts > 1) {
     call->refuse_http(400, "a request needs :method and :path, and at most one host");
@@ -122,13 +123,15 @@ void ServerSession::hand_over_http(ServerCall* call, RequestHead* head) {
     http_->on_request(request, plugin::make<HttpCall>(call, method == "HEAD").get(), &reader);
   }
   if (reader == nullptr) {
-    if (!call->finishing) call->abort_http();
-    call->ended = call->discarding = true;
+    if (!call->out.is_finishing()) call->abort_http();
+    call->state.end();
+    call->in.discard();
     return;
   }
   call->reader = reader;
   call->in.read_http_body(reader, static_cast<uint32_t>(body_size));
-  if (!call->started && !call->finishing && !find_header(request.headers, "expect").empty()) {
+  if (!call->out.has_started() && !call->out.is_finishing() &&
+      !find_header(request.headers, "expect").empty()) {
     HeaderList& list = scratch_headers();
     list.add_static(":status", "100");
     nghttp2_submit_headers(http2_, NGHTTP2_FLAG_NONE, call->stream_id, nullptr, list.data(), list.size(),

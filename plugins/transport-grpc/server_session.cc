@@ -59,8 +59,8 @@ uint64_t more_waiting(const plugin::TransportLimits& limits, const Options& opti
 
 void ServerCall::write(plugin::View<plugin::Buffer> message) noexcept {
   plugin::prefetch(this, sizeof *this);
-  if (!open() || wants_shed || long_left_ != 0) return;
-  if (!started) static_cast<ServerSession*>(session)->prefetch_own();
+  if (!open() || state.is_over_budget() || long_left_ != 0) return;
+  if (!out.has_started()) static_cast<ServerSession*>(session)->prefetch_own();
   const uint64_t size = total_size(message);
   if (!admit_message(size)) return;
   out.push(message, size);
@@ -72,7 +72,7 @@ void* ServerCall::query(const char* id) noexcept {
 }
 
 void ServerCall::begin(uint64_t size) noexcept {
-  if (!open() || wants_shed || long_left_ != 0 || !admit_message(size)) return;
+  if (!open() || state.is_over_budget() || long_left_ != 0 || !admit_message(size)) return;
   out.begin(size);
   long_left_ = size;
   session->counts().set_in_work(*this, size != 0);
@@ -80,7 +80,7 @@ void ServerCall::begin(uint64_t size) noexcept {
 }
 
 void ServerCall::piece(plugin::View<plugin::Buffer> bytes) noexcept {
-  if (!open() || wants_shed) return;
+  if (!open() || state.is_over_budget()) return;
   const uint64_t size = total_size(bytes);
   if (size > long_left_) {
     static constexpr std::string_view kWhy = "more bytes than the message was said to have";
@@ -101,7 +101,7 @@ bool ServerCall::admit_message(uint64_t size) {
     finish(kGrpcResourceExhausted, {why.data(), why.size()}, {});
     return false;
   }
-  if (started) return true;
+  if (out.has_started()) return true;
   start_response();
   static_cast<ServerSession*>(session)->put_off_head(this);
   return true;
@@ -110,26 +110,28 @@ bool ServerCall::admit_message(uint64_t size) {
 void ServerCall::request(uint64_t messages) noexcept {
   if (!open()) return;
   // Other calls or uploads may wait for this one's place.
-  if (Call::request != 0 || static_cast<ServerSession*>(session)->gate_.holds()) session->want_flush();
+  if (count_slot.request_bytes() != 0 || static_cast<ServerSession*>(session)->gate_.holds())
+    session->want_flush();
   session->add_credit(this, messages);
 }
 
 void ServerCall::headers(plugin::View<plugin::Header> metadata) noexcept {
-  if (!open() || started) return;
+  if (!open() || out.has_started()) return;
   start_response();
   submit_head(metadata);
 }
 
 void ServerCall::finish(uint32_t code, plugin::ByteView why, plugin::View<plugin::Header> trailers) noexcept {
-  if (!open() || wants_shed) return;
-  finishing = discarding = true;
+  if (!open() || state.is_over_budget()) return;
+  const bool must_truncate = code == kGrpcUnavailable && long_left_ != 0;
+  if (!must_truncate) out.finish();
+  in.discard();
   // Behind a part of a message, Go's client takes any trailers for "unexpected EOF".
   if (code == kGrpcDeadlineExceeded && long_left_ != 0) return session->reset_stream(this, NGHTTP2_CANCEL);
   code_ = code;
   if (!why.empty()) set_text(text(why));
-  if (code == kGrpcUnavailable && long_left_ != 0)
-    return static_cast<ServerSession*>(session)->truncate(this);
-  if (!started || out.bytes() == 0) {
+  if (must_truncate) return static_cast<ServerSession*>(session)->truncate(this);
+  if (!out.has_started() || out.bytes() == 0) {
     // Nothing of the body is left: the trailers go directly, even when the peer's window is closed.
     end_response(trailers);
   } else {
@@ -139,7 +141,7 @@ void ServerCall::finish(uint32_t code, plugin::ByteView why, plugin::View<plugin
 }
 
 void ServerCall::start_response() {
-  started = has_body = true;
+  out.start_with_body();
   session->counts().set_in_work(*this, false);
   session->set_request(this, 0);
   session->want_flush();
@@ -174,25 +176,26 @@ void ServerCall::end_response(plugin::View<plugin::Header> trailers) {
   session->set_request(this, 0);
   has_trailers_ = true;
   HeaderList& list = session->scratch_headers();
-  if (!started) {
+  if (!out.has_started()) {
     list.add_static(":status", "200");
     add_content_type(&list);
   }
   add_status(&list);
   list.add_metadata(trailers);
-  if (started) {
-    deferred = false;  // the body stays as it is: nothing will be asked of it again
+  if (out.has_started()) {
+    out.end_deferral();  // the body stays as it is: nothing will be asked of it again
     nghttp2_submit_trailer(session->http2(), stream_id, list.data(), list.size());
   } else {
-    started = true;
+    out.start_without_body();
     nghttp2_submit_response(session->http2(), stream_id, list.data(), list.size(), nullptr);
   }
 }
 
 bool ServerCall::submit_end_of_body() {
   if (is_http_) {  // no trailers: END_STREAM goes with the data
-    if (!std::exchange(has_body, true))
-      nghttp2_submit_data(session->http2(), NGHTTP2_FLAG_END_STREAM, stream_id, session->body_of(this));
+    if (out.body() != Outgoing::Body::kNone) return false;
+    out.submit_body();
+    nghttp2_submit_data(session->http2(), NGHTTP2_FLAG_END_STREAM, stream_id, session->body_of(this));
     return false;
   }
   has_trailers_ = true;
@@ -211,7 +214,11 @@ bool ServerCall::submit_end_of_body() {
 // An answer to a request that core never sees.
 void ServerCall::answer_at_once(uint32_t http_status, uint32_t code, std::string_view why,
                                 bool name_encodings) {
-  ended = discarding = started = finishing = has_trailers_ = true;
+  state.end();
+  in.discard();
+  out.start_without_body();
+  out.finish();
+  has_trailers_ = true;
   HeaderList& list = session->scratch_headers();
   const std::string status = std::to_string(http_status);
   list.add(":status", status);
@@ -413,8 +420,8 @@ void ServerSession::limit_waiting() {
 void ServerSession::limit_unfinished() {
   constexpr uint64_t kLittle = plugin::Intake::kLittle;
   // Who has announced more than a little may as well wait before it has come: of a crowd that is megabytes.
-  const bool sends_much = current_ != nullptr && !current_->discarding && current_->in.knows_length() &&
-                          current_->in.announced() > kLittle;
+  const bool sends_much = current_ != nullptr && !current_->in.is_discarding() &&
+                          current_->in.knows_length() && current_->in.announced() > kLittle;
   const uint64_t bytes =
       std::max(unfinished() + unfinished_headers() + counts_.request_bytes() + next_parked_size(),
                sends_much ? kLittle + 1 : 0);
@@ -445,7 +452,8 @@ void ServerSession::drop_unfinished() {
   }
   std::vector<Call*> stalled;
   for (Call* call = calls_; call != nullptr; call = call->next) {
-    if (!call->discarding && !call->waits_for_room && call->in.inside_message()) stalled.push_back(call);
+    if (!call->in.is_discarding() && !call->window_slot.is_waiting() && call->in.inside_message())
+      stalled.push_back(call);
   }
   for (Call* call : stalled) {
     leave_room(call);
@@ -497,7 +505,7 @@ bool ServerSession::recycle(Call* call) {
 
 void ServerSession::begin_fields(Call* call) {
   if (head_ != nullptr) spare_->keep(std::move(head_));
-  if (!call->headers_done && !call->discarding) head_ = spare_->take_head();
+  if (!call->in.has_headers() && !call->in.is_discarding()) head_ = spare_->take_head();
 }
 
 void ServerSession::field(Call* base, std::string_view name, std::string_view value) {
@@ -624,11 +632,11 @@ bool ServerSession::refused(ServerCall* call, const RequestHead& head) {
 
 void ServerSession::headers_complete(Call* base, bool end_stream) {
   auto* call = static_cast<ServerCall*>(base);
-  if (call->headers_done) {
+  if (call->in.has_headers()) {
     if (end_stream) tell_half_close(call);
     return;
   }
-  call->headers_done = true;
+  call->in.on_headers();
   std::unique_ptr<RequestHead> head = std::move(head_);
   if (http_ != nullptr && (!head->is_grpc || handler_ == nullptr)) {
     hand_over_http(call, head.get());
@@ -636,7 +644,7 @@ void ServerSession::headers_complete(Call* base, bool end_stream) {
     hand_over(call, head.get());
   }
   spare_->keep(std::move(head));
-  if (end_stream && !call->discarding) tell_half_close(call);
+  if (end_stream && !call->in.is_discarding()) tell_half_close(call);
 }
 
 void ServerSession::hand_over(ServerCall* call, RequestHead* head) {
@@ -655,9 +663,9 @@ void ServerSession::hand_over(ServerCall* call, RequestHead* head) {
   handler_->on_call(info, call, &reader);
   call->reader = reader;
   if (reader == nullptr) {
-    call->ended = true;
-    call->discarding = true;
-    if (!call->finishing) call->answer_at_once(200, kGrpcInternal, "no handler accepted the call");
+    call->state.end();
+    call->in.discard();
+    if (!call->out.is_finishing()) call->answer_at_once(200, kGrpcInternal, "no handler accepted the call");
   }
 }
 
@@ -675,11 +683,11 @@ void ServerSession::refuse_message(Call* base, uint32_t code, std::string_view w
 // that the request was not processed.
 void ServerSession::abandon(Call* base) {
   auto* call = static_cast<ServerCall*>(base);
-  if (!call->headers_done) return reset_stream(call, NGHTTP2_REFUSED_STREAM);
+  if (!call->in.has_headers()) return reset_stream(call, NGHTTP2_REFUSED_STREAM);
   if (call->is_http_) return call->refuse_http(503, kOverBudget);
   if (call->has_trailers_) return reset_stream(call, NGHTTP2_INTERNAL_ERROR);
   put_off_head(nullptr);
-  call->finishing = true;
+  call->out.finish();
   call->code_ = kGrpcUnavailable;
   call->ending_.reset();
   call->set_text(kOverBudget);
@@ -691,9 +699,9 @@ void ServerSession::stream_over(Call* base, uint32_t error, bool peer_reset) {
   auto* call = static_cast<ServerCall*>(base);
   // Core may have it until the turn is over: it counts until the next flush.
   if (peer_reset) want_flush();
-  if (!call->ended) {
+  if (!call->state.has_ended()) {
     // Its trailers have left when nothing is queued and the stream did not end by an error.
-    bool finished = call->finishing && call->out.bytes() == 0 && error == NGHTTP2_NO_ERROR;
+    bool finished = call->out.is_finishing() && call->out.bytes() == 0 && error == NGHTTP2_NO_ERROR;
     if (finished) {
       is_proven_ = true;
       std::string why = call->ending_ == nullptr ? std::string() : percent_decode(call->ending_->text);
@@ -710,7 +718,6 @@ void ServerSession::stream_over(Call* base, uint32_t error, bool peer_reset) {
 
 // A client retries such a call only if it loses the connection, so the trailers are held back.
 void ServerSession::truncate(ServerCall* call) {
-  call->finishing = false;
   call->is_truncated_ = has_truncated_ = true;
   want_flush();
 }
@@ -722,7 +729,7 @@ void ServerSession::end_truncated() {
   std::vector<ServerCall*> truncated;
   for (Call* base = calls_; base != nullptr; base = base->next) {
     auto* call = static_cast<ServerCall*>(base);
-    if (call->is_truncated_ && !call->finishing) truncated.push_back(call);
+    if (call->is_truncated_ && !call->out.is_finishing()) truncated.push_back(call);
   }
   has_truncated_ = !truncated.empty();
   if (!has_truncated_) return;
@@ -730,7 +737,7 @@ void ServerSession::end_truncated() {
     return goaway(NGHTTP2_NO_ERROR, percent_decode(truncated.front()->ending().text));
   if (is_stopping_) return;
   for (ServerCall* call : truncated) {
-    call->finishing = true;
+    call->out.finish();
     if (call->out.bytes() == 0) call->end_response({});
     resume(call);
   }

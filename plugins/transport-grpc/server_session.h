@@ -58,7 +58,9 @@ class ServerCall final : public SharedCall<plugin::ServerWriter>, public plugin:
     std::string text;  // percent-encoded
     std::vector<std::pair<std::string, std::string>> trailers;
   };
-  bool open() const { return session != nullptr && !ended && !finishing && !is_truncated_; }
+  bool open() const {
+    return session != nullptr && !state.has_ended() && !out.is_finishing() && !is_truncated_;
+  }
   bool admit_message(uint64_t size);
   void start_response();
   void submit_head(plugin::View<plugin::Header> metadata);

@@ -20,6 +20,7 @@ using plugin::CloseMode;
 using plugin::Code;
 using plugin::EndCause;
 using plugin::Status;
+using Body = Outgoing::Body;
 
 // nghttp2 bounds, each well above what a gRPC peer sends: answers to PING and SETTINGS waiting for the
 // socket, entries of one SETTINGS, frames of one header block.
@@ -209,7 +210,10 @@ void SessionCore::detach(Call* call) {
   if (call->next != nullptr) call->next->previous = call->previous;
   call->next = call->previous = nullptr;
   leave_room(call);
-  if (std::exchange(call->is_parked, false)) std::erase(parked_, call);
+  if (call->in.is_parked()) {
+    call->in.set_parked(false);
+    std::erase(parked_, call);
+  }
   counts_.set_asked(*call, false);
   counts_.set_in_work(*call, false);
   counts_.set_silent(*call, false);
@@ -226,8 +230,8 @@ void SessionCore::detach(Call* call) {
 }
 
 void SessionCore::end(Call* call, const plugin::End& end) {
-  call->ended = true;
-  call->discarding = true;
+  call->state.end();
+  call->in.discard();
   leave_room(call);
   plugin::StreamReader* reader = std::exchange(call->reader, nullptr);
   if (reader == nullptr) return;
@@ -236,7 +240,7 @@ void SessionCore::end(Call* call, const plugin::End& end) {
 }
 
 void SessionCore::end(Call* call, EndCause cause, uint32_t code, std::string_view why) {
-  if (call->ended) return;
+  if (call->state.has_ended()) return;
   plugin::End e;
   e.cause = cause;
   e.code = code;
@@ -245,8 +249,8 @@ void SessionCore::end(Call* call, EndCause cause, uint32_t code, std::string_vie
 }
 
 void SessionCore::account(Call* call) {
-  const uint64_t unasked = call->shed ? 0 : kCallCost + memory_of_fields(call) + call->in.memory();
-  const uint64_t now = unasked + (call->shed ? 0 : call->out.bytes());
+  const uint64_t unasked = call->state.is_shed() ? 0 : kCallCost + memory_of_fields(call) + call->in.memory();
+  const uint64_t now = unasked + (call->state.is_shed() ? 0 : call->out.bytes());
   ledger_.set(*call, now, unasked);
 }
 
@@ -266,7 +270,9 @@ void SessionCore::settle() {
 Call* SessionCore::largest_call() const {
   Call* largest = nullptr;
   for (Call* call = calls_; call != nullptr; call = call->next) {
-    if (!call->shed && (largest == nullptr || call->accounted > largest->accounted)) largest = call;
+    if (!call->state.is_shed() &&
+        (largest == nullptr || call->memory_slot.bytes() > largest->memory_slot.bytes()))
+      largest = call;
   }
   return largest;
 }
@@ -278,7 +284,8 @@ void SessionCore::charge_output(Call* call) {
   if (ledger_.uncharged() < kUnchargedOutput || closing_) return;
   if (ledger_.charge(*connection_)) return;
   call->out.clear();
-  call->discarding = call->wants_shed = true;
+  call->in.discard();
+  call->state.add(CallState::Task::kShed);
   account(call);
   give_back();
   defer(call);
@@ -288,7 +295,8 @@ void SessionCore::shed(Call* call) {
   end(call, EndCause::kProtocolError, kGrpcUnavailable, kOverBudget);
   call->in.reset();
   call->out.clear();
-  call->shed = has_shed_ = true;
+  call->state.shed();
+  has_shed_ = true;
   if (call->stream_id != 0) abandon(call);
   if (call->stream_id == 0) {
     detach(call);
@@ -306,20 +314,18 @@ void SessionCore::give_back() {
 // ---- For calls --------------------
 
 void SessionCore::written(Call* call) {
-  call->updates_due = 4;  // a client that reads quickly opens a window in several steps
-  if (limits_.send_mark != 0 && call->out.bytes() > limits_.send_mark / 2) call->above_mark = true;
+  call->out.on_written(limits_.send_mark);
   account(call);
   charge_output(call);
   resume(call);
 }
 
 void SessionCore::resume(Call* call) {
-  if (call->finishing) leave_room(call);
-  if (call->deferred) {
-    call->deferred = false;
+  if (call->out.is_finishing()) leave_room(call);
+  if (call->out.end_deferral()) {
     nghttp2_session_resume_data(http2_, call->stream_id);
-  } else if (server_ && !call->has_body && call->out.bytes() != 0) {
-    call->has_body = true;
+  } else if (call->out.body() == Body::kNone && call->out.bytes() != 0) {
+    call->out.submit_body();
     nghttp2_submit_data(http2_, NGHTTP2_FLAG_END_STREAM, call->stream_id, body_of(call));
   }
   want_flush();
@@ -329,31 +335,30 @@ void SessionCore::add_credit(Call* call, uint64_t messages) {
   leave_room(call);
   set_request(call, 0);
   if (messages == 0) {
-    call->may_wait = true;
-    counts_.set_in_work(*call, false);
-  } else if (!call->remote_closed) {
+    counts_.release(*call);
+  } else if (!call->in.has_end()) {
     counts_.set_asked(*call, false);
     counts_.set_in_work(*call, false);
   }
-  call->credit = messages > UINT64_MAX - call->credit ? UINT64_MAX : call->credit + messages;
+  call->in.add_credit(messages);
   if (call->in.held() == 0) return;
-  call->wants_pump = true;
+  call->state.add(CallState::Task::kDeliverHeld);
   defer(call);
 }
 
 void SessionCore::reset_stream(Call* call, uint32_t error) {
-  call->discarding = true;
+  call->in.discard();
   if (call->stream_id == 0) return;
   nghttp2_submit_rst_stream(http2_, NGHTTP2_FLAG_NONE, call->stream_id, error);
   want_flush();
 }
 
 void SessionCore::give_up(Call* call) {
-  call->discarding = true;
+  call->in.discard();
   if (call->stream_id != 0) {
     reset_stream(call, NGHTTP2_CANCEL);
   } else {
-    call->wants_pump = true;  // its stream has closed: the deferred pump ends it
+    call->state.add(CallState::Task::kDeliverHeld);  // its stream has closed: the deferred pump ends it
     defer(call);
   }
 }
@@ -378,10 +383,10 @@ void SessionCore::defer(Call* call) {
 
 void SessionCore::run_deferred() {
   deferred_.run([this](Call* call) {
-    if (std::exchange(call->wants_shed, false)) return shed(call);
-    bool writable = std::exchange(call->wants_writable, false);
+    if (call->state.take(CallState::Task::kShed)) return shed(call);
+    bool writable = call->state.take(CallState::Task::kReportWritable);
     if (writable && call->reader != nullptr) call->reader->on_writable();
-    if (std::exchange(call->wants_pump, false)) pump(call);
+    if (call->state.take(CallState::Task::kDeliverHeld)) pump(call);
   });
 }
 
@@ -427,20 +432,20 @@ ssize_t SessionCore::read_body(Call* call, uint64_t room, uint32_t* flags) {
   // A message that fits into a frame is not split for the sake of those before it.
   const bool is_cut = server_ && call->out.bytes() > room;
   uint64_t size = std::min(room, is_cut ? call->out.first_message_bytes() : call->out.bytes());
-  if (size == 0 && (!call->finishing || call->wants_shed)) {
-    call->deferred = true;
+  if (size == 0 && (!call->out.is_finishing() || call->state.is_over_budget())) {
+    call->out.on_body_read(Body::kDeferred);
     return NGHTTP2_ERR_DEFERRED;
   }
   *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
-  call->body_pauses = false;
+  call->out.on_body_read(Body::kActive);
   if (size != call->out.bytes()) return static_cast<ssize_t>(size);
-  if (call->finishing) {
+  if (call->out.is_finishing()) {
     *flags |= NGHTTP2_DATA_FLAG_EOF;
     if (call->submit_end_of_body()) *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
   } else if (server_) {
     // For a body that is asked for again nghttp2 keeps 160 bytes, with every stream that has nothing to say.
     *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
-    call->body_pauses = true;
+    call->out.on_body_read(Body::kPausing);
   }
   return static_cast<ssize_t>(size);
 }
@@ -464,23 +469,20 @@ int SessionCore::send_body(Call* call, const uint8_t* frame_header, uint64_t siz
     output_->copy(header, sizeof header);
     call->out.take(part, options_.share_threshold, output_);
   } while (size != 0);
-  if (call->above_mark && call->out.bytes() <= limits_.send_mark / 2) {
-    call->above_mark = false;
-    if (call->reader != nullptr) {
-      call->wants_writable = true;
-      defer(call);
-    }
+  if (call->out.take_writable(limits_.send_mark) && call->reader != nullptr) {
+    call->state.add(CallState::Task::kReportWritable);
+    defer(call);
   }
   account(call);
-  if (call->body_pauses) paused_ = call;
+  if (call->out.body() == Body::kPausing) paused_ = call;
   return 0;
 }
 
 // More may have come since nghttp2 was given the last of it.
 void SessionCore::body_paused(Call* call) {
-  call->body_pauses = call->has_body = false;
+  call->out.on_paused();
   if (call->out.bytes() != 0) return resume(call);
-  if (call->finishing) {
+  if (call->out.is_finishing()) {
     call->submit_end_of_body();
   } else {
     call->out.release();
@@ -498,7 +500,7 @@ int SessionCore::frame_sent(const nghttp2_frame& frame) {
       // Dropping a call to free memory costs as much as resetting it.
       if (has_shed_ && server_ && frame.hd.type == NGHTTP2_HEADERS) {
         const Call* call = call_of(frame.hd.stream_id);
-        if (call != nullptr && call->shed) count_reset();
+        if (call != nullptr && call->state.is_shed()) count_reset();
       }
       // RFC 9113 8.1: the answer is complete before the request is; ask the peer to stop sending.
       if (server_ && (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0 &&
@@ -529,7 +531,7 @@ int SessionCore::frame_sent(const nghttp2_frame& frame) {
 
 void SessionCore::stop_request(int32_t stream_id) {
   Call* call = call_of(stream_id);
-  if (call == nullptr || !call->skips_body || call->shed) {
+  if (call == nullptr || !call->in.is_read_to_end() || call->state.is_shed()) {
     nghttp2_submit_rst_stream(http2_, NGHTTP2_FLAG_NONE, stream_id, NGHTTP2_NO_ERROR);
     return;
   }

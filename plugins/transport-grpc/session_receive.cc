@@ -31,9 +31,9 @@ constexpr uint8_t kRawGoaway[] = {0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0
 // Whether the DATA frame may be a whole message that core has not asked for yet. Its refund as noise would
 // come too late, and the stream's window bounds such frames. `call` may be null.
 bool waits_for_core(const nghttp2_frame_hd& frame, const Call* call) {
-  if (call == nullptr || call->skips_body) return false;
+  if (call == nullptr || call->in.is_read_to_end()) return false;
   if (frame.length < kMessagePrefix || (frame.flags & NGHTTP2_FLAG_PADDED) != 0) return false;
-  return call->credit == 0 || call->in.held() != 0 || call->is_parked;
+  return !call->in.has_credit() || call->in.must_hold();
 }
 
 }  // namespace
@@ -132,8 +132,7 @@ int SessionCore::frame_begins(const nghttp2_frame_hd& frame) {
       break;
     case NGHTTP2_WINDOW_UPDATE:
       // gRPC's C core opens each stream's window as it reads: for all of them at once, however many they are.
-      if (Call* call = call_of(frame.stream_id); call != nullptr && call->updates_due != 0) {
-        --call->updates_due;
+      if (Call* call = call_of(frame.stream_id); call != nullptr && call->out.take_expected_update()) {
         floods_.on_progress(1);  // for the connection's, which may come with each
       } else {
         noise(1);
@@ -148,7 +147,7 @@ int SessionCore::frame_begins(const nghttp2_frame_hd& frame) {
 
 void SessionCore::reset_received(int32_t stream_id) {
   const Call* call = call_of(stream_id);
-  enforce(call != nullptr ? floods_.on_reset_of_open_call(call->started, call->began_ns, now_)
+  enforce(call != nullptr ? floods_.on_reset_of_open_call(call->out.has_started(), call->began_ns, now_)
                           : floods_.on_reset_of_ended_call(came_, now_));
 }
 
@@ -184,9 +183,9 @@ int SessionCore::headers_begin(const nghttp2_frame& frame) {
 
 int SessionCore::header(const nghttp2_frame& frame, std::string_view name, std::string_view value) {
   Call* call = call_of(frame.hd.stream_id);
-  if (call == nullptr || call->discarding) return 0;
-  if (server_ && !rules_.accept(name, value, call->headers_done)) return malformed(call, frame);
-  if (server_ && call->headers_done) return 0;  // request trailers mean nothing in gRPC
+  if (call == nullptr || call->in.is_discarding()) return 0;
+  if (server_ && !rules_.accept(name, value, call->in.has_headers())) return malformed(call, frame);
+  if (server_ && call->in.has_headers()) return 0;  // request trailers mean nothing in gRPC
   header_bytes_ += name.size() + value.size() + 32;
   if (limits_.max_header_bytes != 0 && header_bytes_ > limits_.max_header_bytes) {
     begin_fields(call);
@@ -214,12 +213,12 @@ int SessionCore::frame_received(const nghttp2_frame& frame) {
       frames_.on_block_complete();
       Call* call = call_of(frame.hd.stream_id);
       if (call == nullptr || closing_) break;
-      if (server_ && call->headers_done && !end_stream) {  // neither the first block nor trailers
+      if (server_ && call->in.has_headers() && !end_stream) {  // neither the first block nor trailers
         malformed(call, frame);
         break;
       }
       if (end_stream) end_of_request(call);
-      if (!call->discarding) headers_complete(call, end_stream);
+      if (!call->in.is_discarding()) headers_complete(call, end_stream);
       account(call);
       if (ledger_.uncharged() > kUnsettled) settle();
       break;
@@ -228,7 +227,7 @@ int SessionCore::frame_received(const nghttp2_frame& frame) {
       Call* call = call_of(frame.hd.stream_id);
       if (call == nullptr || !end_stream) break;
       end_of_request(call);
-      if (!call->discarding) tell_half_close(call);
+      if (!call->in.is_discarding()) tell_half_close(call);
       break;
     }
     case NGHTTP2_RST_STREAM:
@@ -254,7 +253,7 @@ int SessionCore::frame_received(const nghttp2_frame& frame) {
 }
 
 void SessionCore::end_of_request(Call* call) {
-  if (!std::exchange(call->remote_closed, true)) {
+  if (call->in.on_end()) {
     counts_.set_silent(*call, false);
     begin_work(call);
   }
@@ -262,7 +261,7 @@ void SessionCore::end_of_request(Call* call) {
 
 void SessionCore::begin_work(Call* call) {
   counts_.set_asked(*call, true);
-  counts_.set_in_work(*call, !call->started && !call->may_wait);
+  counts_.set_in_work(*call, !call->out.has_started() && !call->count_slot.is_released());
 }
 
 void SessionCore::ping_received(const nghttp2_ping& ping) {
@@ -287,8 +286,8 @@ int SessionCore::stream_closed(int32_t stream_id, uint32_t error) {
   if (call == nullptr) return 0;
   if (current_ == call) current_ = nullptr;
   call->stream_id = 0;
-  if (!peer_reset && error == NGHTTP2_NO_ERROR && !call->shed) floods_.on_call_completed();
-  if (!peer_reset && !call->remote_closed)
+  if (!peer_reset && error == NGHTTP2_NO_ERROR && !call->state.is_shed()) floods_.on_call_completed();
+  if (!peer_reset && !call->in.has_end())
     frames_.expect_late(2 * std::max<uint64_t>(options_.stream_window, call->window));
   stream_over(call, error, peer_reset);
   return 0;
@@ -301,28 +300,26 @@ int SessionCore::body(int32_t stream_id, const uint8_t* data, uint64_t size) {
   nghttp2_session_consume_connection(http2_, size);
   Call* call = call_of(stream_id);
   current_ = call;
-  if (call == nullptr || closing_ || call->discarding) return 0;
+  if (call == nullptr || closing_ || call->in.is_discarding()) return 0;
   receive(call, data, size);
   if (call->session == nullptr) return 0;
   account(call);
-  if (!call->is_cut && call->in.knows_length() && call->in.announced() <= kFitsInFrame) {
-    call->is_cut = true;
+  if (call->in.knows_length() && call->in.announced() <= kFitsInFrame && !call->in.mark_incomplete())
     noise(kCutMessage);
-  }
   return 0;
 }
 
 void SessionCore::receive(Call* call, const uint8_t* data, uint64_t size) {
-  if (call->in.held() != 0 || call->is_parked) {
+  if (call->in.must_hold()) {
     call->in.hold(data, size);
     return;
   }
-  while (size > 0 && call->credit > 0 && !call->discarding) {
+  while (size > 0 && call->in.may_deliver()) {
     if (take_message(call, &data, &size)) continue;
-    if (!call->is_parked) return;
+    if (!call->in.is_parked()) return;
     break;
   }
-  if (size > 0 && !call->discarding) call->in.hold(data, size);
+  if (size > 0 && !call->in.is_discarding()) call->in.hold(data, size);
 }
 
 // Delivers one message if it is complete. False: it is not, or the call has failed.
@@ -344,7 +341,7 @@ bool SessionCore::take_message(Call* call, const uint8_t** data, uint64_t* size)
     reject(call, outcome);
     return false;
   }
-  floods_.on_progress(std::exchange(call->is_cut, false) ? 1 + kCutMessage : 1);
+  floods_.on_progress(call->in.mark_complete() ? 1 + kCutMessage : 1);
   if (call->in.flag() != 0 && !message.empty()) {
     const uint64_t inflated = declared_size(message.view());
     if (limits_.max_receive_message != 0 && inflated > limits_.max_receive_message) {
@@ -357,7 +354,7 @@ bool SessionCore::take_message(Call* call, const uint8_t** data, uint64_t* size)
     // A few kilobytes can become megabytes, so flow control does not bound them: they wait for memory.
     if (inflated >= plugin::Intake::kLargeRequest) {
       call->in.park(std::move(message));
-      call->is_parked = true;
+      call->in.set_parked(true);
       parked_.push_back(call);
       want_flush();
       return false;
@@ -381,8 +378,8 @@ bool SessionCore::decompress(Call* call, plugin::Buffer* message) {
 }
 
 uint64_t SessionCore::next_parked_size() {
-  while (!parked_.empty() && parked_.front()->discarding) {
-    parked_.front()->is_parked = false;
+  while (!parked_.empty() && parked_.front()->in.is_discarding()) {
+    parked_.front()->in.set_parked(false);
     parked_.pop_front();
   }
   if (parked_.empty()) return 0;
@@ -393,20 +390,21 @@ uint64_t SessionCore::next_parked_size() {
 void SessionCore::deliver_parked() {
   Call* call = parked_.front();
   parked_.pop_front();
-  call->is_parked = false;
+  call->in.set_parked(false);
   plugin::Buffer message = call->in.unpark();
   if (decompress(call, &message)) deliver(call, std::move(message));
   pump(call);
 }
 
 void SessionCore::deliver(Call* call, plugin::Buffer message) {
-  --call->credit;
+  call->in.use_credit();
   counts_.set_silent(*call, false);
-  if (server_ && call->credit == 0) begin_work(call);  // a client need not say that its request has ended
+  if (server_ && !call->in.has_credit())
+    begin_work(call);  // a client need not say that its request has ended
   if (message.size() >= plugin::Intake::kLargeRequest) set_request(call, message.size());
   call->reader->on_message(std::move(message));
   // While core works on the last one it asked for, that one takes the room.
-  if (call->credit != 0) leave_room(call);
+  if (call->in.has_credit()) leave_room(call);
 }
 
 bool SessionCore::admit(Call* call) {
@@ -419,7 +417,8 @@ bool SessionCore::admit(Call* call) {
 // For all of the message that is let in, so that it need not wait for its windows one by one.
 void SessionCore::open_window(Call* call) {
   if (call->stream_id == 0) return;
-  const uint64_t window = std::max<uint64_t>(call->admitted + kMessagePrefix, options_.stream_window);
+  const uint64_t window =
+      std::max<uint64_t>(call->window_slot.admitted_bytes() + kMessagePrefix, options_.stream_window);
   call->window = static_cast<uint32_t>(std::min<uint64_t>(window, INT32_MAX));
   nghttp2_session_set_local_window_size(http2_, NGHTTP2_FLAG_NONE, call->stream_id,
                                         static_cast<int32_t>(call->window));
@@ -445,7 +444,7 @@ void SessionCore::leave_room(Call* call) {
 
 // What core's request() has set free. Never runs inside a callback of nghttp2.
 void SessionCore::pump(Call* call) {
-  while (call->in.held() != 0 && call->credit > 0 && !call->discarding && !call->is_parked) {
+  while (call->in.held() != 0 && call->in.may_deliver()) {
     const uint8_t* data = call->in.held_data();
     uint64_t size = call->in.held();
     if (!take_message(call, &data, &size)) break;
@@ -455,22 +454,20 @@ void SessionCore::pump(Call* call) {
     drained(call);
     return;
   }
-  if (call->discarding || call->in.held() != 0) return;
-  if (call->remote_closed) {
+  if (call->in.is_discarding() || call->in.held() != 0) return;
+  if (call->in.has_end()) {
     tell_half_close(call);
   }
   if (http2_ != nullptr && nghttp2_session_want_write(http2_) != 0) want_flush();  // WINDOW_UPDATE
 }
 
 void SessionCore::tell_half_close(Call* call) {
-  if (!server_ || call->half_close_told || call->in.held() != 0 || call->reader == nullptr) return;
-  if (call->is_parked) return;
-  call->half_close_told = true;
+  if (!server_ || call->reader == nullptr || !call->in.take_end()) return;
   if (call->in.is_http() && call->in.inside_message()) {
-    floods_.on_progress(std::exchange(call->is_cut, false) ? 1 + kCutMessage : 1);
+    floods_.on_progress(call->in.mark_complete() ? 1 + kCutMessage : 1);
     deliver(call, call->in.take_message());
     account(call);
-    if (call->discarding) return;
+    if (call->in.is_discarding()) return;
   }
   if (call->in.inside_message()) {
     refuse_message(call, kGrpcInternal, "unexpected EOF");

@@ -14,8 +14,7 @@ void Call::reset_call() {
   out.clear();
   window_bytes = window_messages = 0;
   has_response = finishing = end_sent = above_mark = false;
-  ended = in_deferred_list = wants_pump = wants_writable = false;
-  accounted = 0;
+  ended = wants_pump = wants_writable = false;
   has_local_end = false;
   local_cause = plugin::EndCause::kFinished;
   local_code = 0;

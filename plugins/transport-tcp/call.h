@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "common/deferred_calls.h"
+#include "common/memory_ledger.h"
 #include "inbox.h"
 #include "quorate/plugin/transport.h"
 #include "quorate/plugin/transport_support.h"
@@ -29,7 +31,7 @@ class CallList;
 struct Call {
   SessionCore* session = nullptr;  // null once the call has left: the Writer's methods do nothing then
   uint32_t id = 0;                 // 0: no OPEN has been sent yet
-  uint32_t grown_at = 0;           // the session's count of settlements when `accounted` last grew
+  uint32_t grown_at = 0;           // the session's count of settlements when `memory_slot` last grew
   plugin::StreamReader* reader = nullptr;  // one reference; null after on_end
   Links all;
   Links turn;  // of those with something to send, or (client) those that wait for a slot
@@ -57,12 +59,11 @@ struct Call {
   bool above_mark = false;    // on_writable is owed when the queue falls
 
   bool ended = false;  // on_end was called, or there was never a reader
-  bool in_deferred_list = false;
+  transport::DeferredSlot deferred_slot;
   bool wants_pump = false;
   bool wants_writable = false;
-  uint64_t accounted = 0;  // bytes this call adds to the session's charge
-  uint64_t unasked = 0;    // of these, what has come of messages that core does not have yet
-  uint64_t request = 0;    // bytes of a large message, while core works on it
+  transport::MemorySlot memory_slot;
+  uint64_t request = 0;  // bytes of a large message, while core works on it
 
   // A client's: how the call ends when we decide it, told from the next flush.
   bool has_local_end = false;

@@ -120,7 +120,7 @@ void SessionCore::account(Call* call) {
   const uint64_t unasked = call->in.memory();
   const uint64_t now = kCallCost + call->block.size() + call->metadata.capacity() * sizeof(plugin::Header) +
                        call->first_block.size() + unasked + call->out.memory();
-  if (now > call->accounted) call->grown_at = settlements_;
+  if (now > call->memory_slot.bytes()) call->grown_at = settlements_;
   ledger_.set(*call, now, unasked);
 }
 
@@ -154,7 +154,9 @@ void SessionCore::shed_grown_calls(uint64_t before) {
     if (call->grown_at == settlements_) calls.push_back(call);
   }
   constexpr uint64_t kSizeStep = 4096;
-  const auto rank = [](const Call* call) { return std::pair(call->accounted / kSizeStep, call->id); };
+  const auto rank = [](const Call* call) {
+    return std::pair(call->memory_slot.bytes() / kSizeStep, call->id);
+  };
   std::ranges::make_heap(calls, {}, rank);
   for (; !calls.empty() && must_shed(); calls.pop_back()) {
     std::ranges::pop_heap(calls, {}, rank);

@@ -57,8 +57,8 @@ TEST(Deadlines, MoveTheTimerOnlyEarlier) {
 }
 
 struct FakeCall {
-  bool in_deferred_list = false;
-  uint64_t accounted = 0, unasked = 0;
+  DeferredSlot deferred_slot;
+  MemorySlot memory_slot;
 };
 
 TEST(DeferredCalls, MayBeRemovedAndAddedWhileTheyRun) {
@@ -100,8 +100,8 @@ TEST(MemoryLedger, TotalIsTheSumOfItsCallsAndItsRawBytes) {
     }
     uint64_t total = ledger.raw(), unasked = ledger.raw();
     for (const FakeCall& each : calls) {
-      total += each.accounted;
-      unasked += each.unasked;
+      total += each.memory_slot.bytes();
+      unasked += each.memory_slot.unasked();
     }
     ASSERT_EQ(ledger.total(), total);
     ASSERT_EQ(ledger.unasked(), unasked);

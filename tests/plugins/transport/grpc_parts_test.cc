@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "transport-grpc/call_counts.h"
+#include "transport-grpc/call_state.h"
 #include "transport-grpc/flood_guard.h"
 #include "transport-grpc/frame_tracker.h"
 #include "transport-grpc/receive_window.h"
@@ -64,8 +65,7 @@ struct Upload {
     bool knows_length() const { return true; }
     uint64_t announced() const { return length; }
   } in;
-  uint32_t admitted = 0;
-  bool waits_for_room = false, has_passed = false;
+  WindowSlot window_slot{};
 };
 
 TEST(ReceiveWindow, AdmitsAFewLargeMessagesAtATimeAndTheOthersInOrder) {
@@ -134,8 +134,7 @@ TEST(ReceiveWindow, ShrinksTheFirstWindowUntilMostHasBeenTaken) {
 
 TEST(CallCounts, CountsACallOnceHoweverOftenItIsSet) {
   struct Phases {
-    bool silent = false, asked = false, in_work = false;
-    uint32_t request = 0;
+    CountSlot count_slot;
   } first, second;
   CallCounts<Phases> counts;
   for (Phases* call : {&first, &first, &second}) {
@@ -149,6 +148,21 @@ TEST(CallCounts, CountsACallOnceHoweverOftenItIsSet) {
   EXPECT_EQ(counts.in_work(), 1u);
   EXPECT_EQ(counts.silent(), 0u);
   EXPECT_EQ(counts.request_bytes(), 200u);
+}
+
+TEST(CallState, KeepsItsTasksApartAndStaysShed) {
+  CallState state;
+  state.add(CallState::Task::kShed);
+  state.add(CallState::Task::kDeliverHeld);
+  EXPECT_TRUE(state.is_over_budget());
+  EXPECT_FALSE(state.take(CallState::Task::kReportWritable));
+  EXPECT_TRUE(state.take(CallState::Task::kShed));
+  EXPECT_FALSE(state.is_over_budget() || state.has_ended());
+  EXPECT_TRUE(state.take(CallState::Task::kDeliverHeld));
+  state.end();
+  state.shed();
+  state.end();
+  EXPECT_TRUE(state.is_shed() && state.has_ended());
 }
 
 }  // namespace
