@@ -299,6 +299,7 @@ void SocketConnection::close(plugin::CloseMode mode) noexcept {
 void SocketConnection::abort(const Status& why) {
   if (!is_live() && state_ != State::kClosing) return;
   state_ = State::kAborting;
+  if (is_offer_) hub_->offers.remove(this);
   account_->on_closing();
   if (to_thread_) return to_thread_->forward([why](SocketConnection& half) { half.abort(why); });
   why_ = why;

@@ -310,6 +310,27 @@ TEST_F(DialTest, OfferedConnectionsAreCalledOn) {
   EXPECT_EQ(over[1], "the offered connection was closed");
 }
 
+TEST_F(DialTest, AnOfferThatEndsInTheSameIterationIsNotTaken) {
+  start();
+  ListenOptions members;
+  members.role = plugin::ListenerRole::kPeer;
+  const std::string bound = listen(members);
+  std::optional<Client> member(bound);
+  const std::string offer = "quorcall" + std::string(7, '\0') + '\7';
+  bool written = false;
+  ASSERT_TRUE(until([&] { return written = written || member->write(offer) == 16; }));
+  ASSERT_TRUE(until([&] { return net->is_offered(7); }));
+  member.reset();  // the loop reads this end before it runs posted tasks
+  PeerDialer dialer(&loop, transport.get(), peer_limits(5'000 * kMs, 1'000 * kMs));
+  dialer.use(net.get());
+  std::optional<std::string> outcome;
+  dialer.take(
+      7, "http://" + bound, plugin::Lane::kAppend, nullptr,
+      [&](const Status& s, plugin::ClientSession*) { outcome = s.text(); }, [](const Status&) {});
+  ASSERT_TRUE(until([&] { return outcome.has_value(); }));
+  EXPECT_EQ(outcome, "the offered connection was closed");
+}
+
 TEST_F(DialTest, OffersAreBounded) {
   start();
   ListenOptions members;
