@@ -525,13 +525,13 @@ void Writer::release(Index index) {
   QUORATE_ASSERT(index <= std::max(durable_.index, durable_start_),
                  "release of entries that are not durable");
   released_ = index;
-  if (!failed()) drop_released();
+  drop_released();
   pump();
 }
 
 // First a record that the log begins later, then, once that is durable, the segments that it does not need.
 void Writer::drop_released() {
-  if (segments_.size() < 2) return;
+  if (failed() || segments_.size() < 2) return;
   if (segments_.front().highest_entry <= durable_start_) {
     if (!recycling_) recycle_front();
     return;

@@ -322,6 +322,28 @@ TEST(WalFault, SegmentsAreReleasedAgainAfterAFailedDirectorySync) {
   }
 }
 
+TEST(WalFault, AReleaseThatEndsAfterAFailedSyncWritesNothing) {
+  Machine m;
+  ASSERT_TRUE(m.create().ok());
+  Index in_second_segment;
+  while (m.wal->stats().segments < 4) {
+    ASSERT_TRUE(m.append({entry(1, m.wal->last().index.value + 1, std::string(3000, 'x'))}).ok());
+    if (m.wal->stats().segments == 2 && in_second_segment == Index(0))
+      in_second_segment = m.wal->last().index;
+  }
+  const Position durable = m.wal->durable();
+  m.executor.hold(Lane::kBulk);
+  m.wal->release(in_second_segment);
+  m.executor.run_until_idle();
+  m.wal->release(durable.index);  // needs another record, once the first segment is gone
+  m.files->fail({FileOp::kSync, ".wal", 1, false, Code::kIo});
+  ASSERT_EQ(m.append({entry(1, durable.index.value + 1, "lost")}).code(), Code::kIo);
+  m.executor.resume(Lane::kBulk);
+  m.executor.run_until_idle();
+  EXPECT_EQ(m.wal->stats().segments, 3u);
+  EXPECT_EQ(m.wal->durable(), durable);
+}
+
 TEST(WalFault, ASegmentIsRemovedIfAFullDiskRefusesToRenameIt) {
   Machine m;
   ASSERT_TRUE(m.create().ok());
