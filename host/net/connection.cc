@@ -110,6 +110,12 @@ SocketConnection::~SocketConnection() {
   QUORATE_ASSERT(fd_ < 0, "a connection dies only after it was closed");
 }
 
+void SocketConnection::enter(State next) {
+  QUORATE_ASSERT(may_change(state_, next), "a connection follows its diagram of states");
+  state_ = next;
+  if (is_offer_) hub_->offers.remove(this);
+}
+
 void SocketConnection::open_account() {
   own_account_ =
       plugin::make<flow::Account>(to_peer() ? &hub_->peer_buffers : &hub_->client_buffers,
@@ -171,7 +177,7 @@ void SocketConnection::connect(const DialOptions& options, std::optional<uint64_
 
 Status SocketConnection::call_on(const DialOptions& options, Net::Closed closed,
                                  plugin::ClientSession** session) {
-  state_ = State::kOpen;
+  enter(State::kOpen);
   plugin::DialInfo info;
   info.lane = options.lane;
   info.authority = {options.authority.data(), options.authority.size()};
@@ -289,7 +295,7 @@ void SocketConnection::close(plugin::CloseMode mode) noexcept {
   } else if (to_thread_) {
     to_thread_->forward([mode](SocketConnection& half) { half.close(mode); });
   } else if (is_live()) {
-    state_ = State::kClosing;
+    enter(State::kClosing);
     account_->on_closing();
     set_deadline(now_ns() + kCloseTimeout);
     hub_->mark_dirty(this);
@@ -298,8 +304,7 @@ void SocketConnection::close(plugin::CloseMode mode) noexcept {
 
 void SocketConnection::abort(const Status& why) {
   if (!is_live() && state_ != State::kClosing) return;
-  state_ = State::kAborting;
-  if (is_offer_) hub_->offers.remove(this);
+  enter(State::kAborting);
   account_->on_closing();
   if (to_thread_) return to_thread_->forward([why](SocketConnection& half) { half.abort(why); });
   why_ = why;
@@ -441,7 +446,7 @@ void SocketConnection::refuse(ByteView first) {
 }
 
 void SocketConnection::serve(plugin::Transport* transport, ByteView first, ByteView rest) {
-  state_ = State::kOpen;
+  enter(State::kOpen);
   set_deadline(0);
   is_offer_ = false;
   if (closed_) std::exchange(closed_, nullptr)(Status());  // what was offered is taken
@@ -487,6 +492,7 @@ void SocketConnection::accept_status(const Status& status) {
 void SocketConnection::end_of_turn() {
   if (output_.is_lent()) return;  // collect() comes back to it
   if (to_thread_) return;
+  QUORATE_ASSERT(state_ != State::kOpen || session_, "an open connection has a session");
   flush_session();
   if (is_live() || state_ == State::kClosing) write_out();
   if (state_ == State::kClosing && output_.queued() == 0 && secure_) {
@@ -575,7 +581,7 @@ void SocketConnection::end_session(const Status& reason) {
                    (secure_ ? ", or rejected this member's certificate (see its log)" : ""));
   }
   output_.clear(hub_->helper());
-  state_ = State::kLingering;  // whatever the session does now, nothing of it counts
+  enter(State::kLingering);  // whatever the session does now, nothing of it counts
   account_->close();
   if (secure_) end_secure_layer(why);
   if (session_) session_->on_closed(why);
@@ -595,7 +601,7 @@ void SocketConnection::linger() {
 void SocketConnection::close_socket(bool is_graceful) {
   if (state_ == State::kClosed) return;
   closed_at_ = hub_->now_ns();
-  state_ = State::kClosed;
+  enter(State::kClosed);
   deadline_.cancel(*hub_->executor);
   unwatch();
   if (to_loop_)
@@ -603,8 +609,8 @@ void SocketConnection::close_socket(bool is_graceful) {
   else
     ::close(fd_);
   fd_ = -1;
+  QUORATE_ASSERT(!session_ && !output_.is_lent(), "nothing uses a closed socket");
   if (counted_in_ != nullptr) --*counted_in_;
-  if (is_offer_) hub_->offers.remove(this);
   first_bytes_ = std::vector<uint8_t>();
   hub_->remove(this);
 }
@@ -617,7 +623,7 @@ void SocketConnection::begin_handshake(plugin::Channel* channel, const std::stri
   HandshakeLimiter::Ticket ticket = is_dialled ? nullptr : hub_->handshakes.try_begin(remote_, to_peer());
   const bool is_admitted = is_dialled || ticket;
   secure_ = std::make_unique<SecureLayer>(output_, std::move(ticket), std::move(on_secured));
-  state_ = State::kSecuring;
+  enter(State::kSecuring);
   set_deadline(now_ns() + hub_->options.tls_timeout_ns);
   if (!is_admitted) return fail_handshake(Status(Code::kBusy, "too many TLS handshakes are in progress"));
   Status status;
@@ -671,7 +677,7 @@ void SocketConnection::check_filter_end() {
 void SocketConnection::end_handshake() {
   SecureLayer::OnSecured on_secured = secure_->end_handshake();
   secure_->describe(&info_);
-  state_ = State::kSniffing;
+  enter(State::kSniffing);
   const uint64_t timeout = on_secured ? 0 : options_->limits.handshake_timeout_ns;
   set_deadline(timeout == 0 ? 0 : now_ns() + timeout);
   if (on_secured) on_secured(Status());

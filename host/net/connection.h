@@ -1,9 +1,10 @@
 // One connected socket, between the loop and a transport's session. Internal to net.
 //
-//   sniffing ─▶ open ─▶ closing (what is queued goes out) ─▶ lingering (our FIN is sent, the peer's is
-//   awaited) ─▶ closed
-//        └───────┴──▶ aborting
-//        ────────────────────────────────────────────────────────────────────────────────────▲
+//   securing ⇄ sniffing ─▶ open ─▶ closing ─▶ aborting ─▶ lingering ─▶ closed
+//
+// It may skip states, but opens only from sniffing, and closes only from lingering. While it is closing, what
+// is queued goes out. While it lingers, the session has ended; after a graceful close, our FIN is sent, and
+// the peer's is awaited.
 //
 // A connection with a channel is securing before all that. Where a listener also takes
 // plaintext, it is sniffing until its first byte tells which it is.
@@ -116,6 +117,13 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
  private:
   enum class State : uint8_t { kSecuring, kSniffing, kOpen, kClosing, kAborting, kLingering, kClosed };
 
+  // The enumerators are in the order of the diagram above.
+  static constexpr bool may_change(State from, State to) {
+    if (to == State::kSecuring || to == State::kOpen) return from == State::kSniffing;
+    if (to == State::kClosed) return from == State::kLingering;
+    return from < to || (from == to && to == State::kLingering);
+  }
+  void enter(State next);
   bool reads() const { return is_live() || state_ == State::kLingering; }
   bool is_live() const { return state_ <= State::kOpen; }
   void open_account();

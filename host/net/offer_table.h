@@ -2,7 +2,8 @@
 // them. See quorate/dialer.h.
 //
 // The table has at most one connection for each member, and at most kMaxOffers in all, since anybody who
-// reaches the peer port can claim any id. It does not own them: a connection removes itself when it closes.
+// reaches the peer port can claim any id. It does not own them: a connection removes itself when its state
+// changes.
 //
 // [loop] Internal to net.
 #pragma once

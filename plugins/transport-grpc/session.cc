@@ -183,6 +183,8 @@ void SessionCore::closed(const Status& why) {
   nghttp2_session_del(http2_);
   http2_ = nullptr;
   ledger_.set_raw(0);
+  QUORATE_TRANSPORT_ASSERT(call_count_ == 0 && ledger_.total() == 0 && parked_.empty(),
+                           "a closed session holds nothing");
   settle();
   connection_.reset();
 }
@@ -195,6 +197,8 @@ Status SessionCore::failed(const char* doing, int error) {
 // ---- Calls of this session --------------------
 
 void SessionCore::link(Call* call) {
+  QUORATE_TRANSPORT_ASSERT(call->session == nullptr && call->stream_id != 0,
+                           "a call joins one session, with a stream");
   call->session = this;
   call->previous = nullptr;
   call->next = calls_;
@@ -249,6 +253,7 @@ void SessionCore::end(Call* call, EndCause cause, uint32_t code, std::string_vie
 }
 
 void SessionCore::account(Call* call) {
+  QUORATE_TRANSPORT_ASSERT(call->session == this, "a call that has left is not counted again");
   const uint64_t unasked = call->state.is_shed() ? 0 : kCallCost + memory_of_fields(call) + call->in.memory();
   const uint64_t now = unasked + (call->state.is_shed() ? 0 : call->out.bytes());
   ledger_.set(*call, now, unasked);
@@ -408,6 +413,7 @@ Status SessionCore::flush() {
 
 // Takes from nghttp2 what the socket's queue has room for and sends it at once.
 Status SessionCore::pull() {
+  QUORATE_TRANSPORT_ASSERT(output_ == nullptr, "nghttp2 is not entered from its own callbacks");
   plugin::Output& output = thread_output();
   output_ = &output;
   uint64_t queued = limits_.send_mark == 0 ? 0 : connection_->queued_bytes();

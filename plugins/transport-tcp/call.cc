@@ -31,6 +31,7 @@ Call* CallTable::find(uint32_t id) const {
 }
 
 void CallTable::insert(Call* call) {
+  QUORATE_TRANSPORT_ASSERT(call->id != 0, "only an opened call has a place in the table");
   if ((size_ + 1) * 2 > slots_.size()) grow();
   const uint64_t mask = slots_.size() - 1;
   uint64_t at = place(call->id);

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "common/assertion.h"
 #include "common/deferred_calls.h"
 #include "common/memory_ledger.h"
 #include "inbox.h"
@@ -87,12 +88,14 @@ class CallList {
   bool has(const Call* call) const { return (call->*kMember).owner == this; }
   void push_back(Call* call) {
     Links& links = call->*kMember;
+    QUORATE_TRANSPORT_ASSERT(links.owner == nullptr, "a call is in one list at a time");
     links = {nullptr, last_, this};
     (last_ != nullptr ? (last_->*kMember).next : first_) = call;
     last_ = call;
   }
   void remove(Call* call) {
     Links& links = call->*kMember;
+    QUORATE_TRANSPORT_ASSERT(links.owner == this, "a call leaves the list that has it");
     (links.previous != nullptr ? (links.previous->*kMember).next : first_) = links.next;
     (links.next != nullptr ? (links.next->*kMember).previous : last_) = links.previous;
     links = {};

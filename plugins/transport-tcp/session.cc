@@ -57,6 +57,8 @@ void SessionCore::closed(const Status& why) {
         why.ok() ? "the connection was closed" : why.text());
     detach(call);
   }
+  QUORATE_TRANSPORT_ASSERT(call_count_ == 0 && table_.size() == 0 && requests_ == 0,
+                           "a closed session holds no call");
   open_ = false;
   settle();
   connection_.reset();
@@ -116,6 +118,7 @@ void SessionCore::end(Call* call, EndCause cause, uint32_t code, std::string_vie
 }
 
 void SessionCore::account(Call* call) {
+  QUORATE_TRANSPORT_ASSERT(call->session == this, "a call that has left is not counted again");
   constexpr uint64_t kCallCost = 768;  // the call and its places in the table and in lists
   const uint64_t unasked = call->in.memory();
   const uint64_t now = kCallCost + call->block.size() + call->metadata.capacity() * sizeof(plugin::Header) +

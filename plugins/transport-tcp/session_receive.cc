@@ -143,6 +143,7 @@ Status SessionCore::receive_data(const Frame& frame) {
 // Hands one message to core. REQUIRES: credit.
 void SessionCore::deliver(Call* call, plugin::Buffer message) {
   noise_.give(1);
+  QUORATE_TRANSPORT_ASSERT(call->credit != 0, "core gets only the messages that it has asked for");
   --call->credit;
   call->in.want_partial();
   call->in.delivered();

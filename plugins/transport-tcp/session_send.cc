@@ -135,6 +135,8 @@ void SessionCore::put_credit(Call* call) {
 
 // One DATA frame of the first message; answers the bytes of message that it carries.
 uint32_t SessionCore::put_message(Call* call) {
+  QUORATE_TRANSPORT_ASSERT(call->id != 0 && !call->end_sent,
+                           "messages are sent between a call's start and its end");
   const uint64_t most = std::min<uint64_t>(peer_.max_frame, std::max(options_.frame_target, kLeastFrame));
   const bool first = !call->out.inside();
   const uint32_t left = call->out.left();

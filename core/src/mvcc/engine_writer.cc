@@ -127,6 +127,7 @@ void EngineWriter::seal_batch() {
   state.index_records = index_records_;
   batch().has_index_records = index_records_ == IndexRecords::kComplete;
   batch().put_meta(kStateKey, state.encode());
+  QUORATE_ASSERT(entry_state_.applied >= sealed_index_, "batches hold the entries in their order");
   batch().last_index = sealed_index_ = entry_state_.applied;
   kept_.seal();
 }
@@ -172,6 +173,8 @@ void EngineWriter::start_write() {
 }
 
 void EngineWriter::on_written(Job& job) {
+  QUORATE_ASSERT(writing_ && job.batches.front()->number() == written_number_ + 1,
+                 "the engine gets one batch after the other, without a gap");
   writing_ = false;
   for (const WriteBatch* batch : std::span(job.batches).first(job.written)) {
     written_number_ = batch->number();
@@ -299,6 +302,7 @@ void EngineWriter::sync_written(Task done) {
 void EngineWriter::on_durable(uint64_t number) {
   number = std::min(number, written_number_);
   if (number <= synced_number_) return;
+  QUORATE_ASSERT(kept_.first_number() == synced_number_ + 1, "exactly the unsynced batches are kept");
   synced_number_ = number;
   Index index = kept_.sealed(number).last_index;
   const bool was_paused = must_pause_parts();

@@ -353,6 +353,7 @@ void Link::set_urls(std::vector<std::string> urls) {
 
 void Link::dial() {
   QUORATE_ASSERT(!attempt_, "one attempt at a time");
+  QUORATE_ASSERT(!open_ && timer_ == 0 && !urls_.empty(), "a link dials from its waiting state");
   attempt_ = std::make_shared<Attempt>(this);
   auto attempt = attempt_;
   const size_t next = next_url_++ % (urls_.size() + said_.size());
@@ -382,6 +383,7 @@ void Link::expect_boot(uint64_t expected) {
 }
 
 void Link::retry() {
+  QUORATE_ASSERT(!attempt_ && timer_ == 0, "a link either has an attempt or waits for the next one");
   const uint64_t pause = buggify("peer: a connection is made late") ? kLongestPause : pause_ns_;
   pause_ns_ = std::clamp(2 * pause_ns_, kFirstPause, kLongestPause);
   // Members that lost each other together do not come back together.
@@ -399,6 +401,7 @@ uint64_t Link::random(uint64_t bound) {
 }
 
 void Link::opened(const Welcome& welcome) {
+  QUORATE_ASSERT(attempt_ && !open_, "an attempt opens the link once");
   open_ = true;
   boot_ = welcome.boot;
   failed_ = has_slow_handshake_ = false;
@@ -473,6 +476,7 @@ void Link::write_frame() {
 // ------------------------------------------------------------------------------------------------
 
 void Link::check_later(uint64_t ns) {
+  QUORATE_ASSERT(check_timer_ == 0, "a second timer would outlive the link");
   checking_ = true;
   check_timer_ = runtime_.executor->at(runtime_.executor->clock().monotonic_ns() + ns, [this] {
     check_timer_ = 0;

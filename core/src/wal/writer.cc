@@ -338,6 +338,7 @@ void Writer::rotate(uint64_t batch_bytes) {
 // ---------------------------------------------------------------------------------------------------
 
 void Writer::write_batch() {
+  QUORATE_ASSERT(!busy_ && !failed(), "one batch is written at a time, and none after a failure");
   auto write = std::make_shared<Write>();
   state_before_batch_ = state_;
   write->was_sealed = sealed_;
@@ -345,6 +346,9 @@ void Writer::write_batch() {
   busy_ = true;
   set_waiting_since(now());
   offset_ += padded(write->bytes.size());
+  QUORATE_ASSERT(offset_ <= segment_bytes_, "a batch ends within its segment");
+  QUORATE_ASSERT(!zero_filler_.is_active() || offset_ <= zero_filler_.start(),
+                 "zeros never overwrite a batch");
   ++next_batch_;
   run_write(std::move(write));
 }
@@ -453,6 +457,8 @@ void Writer::undo_write(Write* write) {
 }
 
 void Writer::finish_write(Write* write) {
+  QUORATE_ASSERT(busy_ && write->header.number + 1 == next_batch_ && write->header.salt == salt_,
+                 "the batch is the last one of the active segment");
   busy_ = false;
   set_waiting_since(0);
   if (write->no_space) return undo_write(write);
@@ -480,6 +486,7 @@ void Writer::finish_write(Write* write) {
   }
   recent_max_.add(now(), write->sync_ns);
   inline_gate_.add(write->sync_ns);
+  QUORATE_ASSERT(write->last == last(), "the log accepts nothing while a batch is written");
   durable_ = write->last;
   durable_start_ = write->start.index;
   // Callbacks append: what they add waits for the next batch together with what is queued.
@@ -570,6 +577,8 @@ void Writer::recycle_front() {
           next_release_warning_ns_ = now() + 10 * kSecond;
           return log_warn(runtime_.log, s.text());
         }
+        QUORATE_ASSERT(segments_.size() > 1 && segments_.front().sequence == front.sequence,
+                       "segments are released in order, and never the active one");
         segments_.pop_front();
         if (*fate == SegmentDirectory::Fate::kRecycled) spares_.add_recycled(number);
         retained_.on_released(front, *fate == SegmentDirectory::Fate::kRetained);

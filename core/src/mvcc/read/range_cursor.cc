@@ -65,6 +65,7 @@ bool Cursor::wanted() {
 // -------------------------------------------------------------------------------------------------------
 
 void Cursor::measure(UniqueFunction<void(const RangeTotals&)> done) {
+  QUORATE_ASSERT(!is_measured_ && !on_measured_, "a cursor is measured once");
   on_measured_ = std::move(done);
   if (store_lives_.expired()) return measured(ReadError::kStopped, {});
   if (refused_ != ReadError::kNone) return measured(refused_, {});
@@ -152,6 +153,7 @@ void Cursor::again(UniqueFunction<void(const Fetched&)> done) {
   if (!wake(std::move(done))) return;
   if (!items_.empty()) return gathered();
   // Many small ones, which were not kept: at one revision the same are found again.
+  QUORATE_ASSERT(part_records_ <= read_, "only the last part is read again");
   read_ -= part_records_;
   part_bytes_ = 0;
   rewind();
@@ -160,6 +162,7 @@ void Cursor::again(UniqueFunction<void(const Fetched&)> done) {
 
 // False: it rested for so long that compaction has taken what was to be read, or the store is gone.
 bool Cursor::wake(UniqueFunction<void(const Fetched&)> done) {
+  QUORATE_ASSERT(is_measured_ && !on_read_, "a measured cursor takes one request at a time");
   resting_since_ns_ = 0;
   on_read_ = std::move(done);
   if (store_lives_.expired()) {
@@ -180,6 +183,8 @@ bool Cursor::hold() {
 void Cursor::serve() {
   QUORATE_ASSERT(is_measured_ && read_ <= totals_.records, "a cursor reads what it has measured");
   if (read_ == totals_.records) return gathered();
+  QUORATE_ASSERT(pin_.held(), "no compaction removes what a cursor reads");
+  QUORATE_ASSERT(ahead_.empty() || std::ssize(ahead_) == totals_.records, "a cursor keeps all keys or none");
   if (ahead_.empty()) return gather_rest();
   while (read_ < totals_.records && gather(ahead_[static_cast<size_t>(read_)])) {
   }

@@ -36,6 +36,7 @@ void SortedCursor::next(uint64_t max_bytes, UniqueFunction<void(const Fetched&)>
 void SortedCursor::acquire_permits(uint32_t permits) {
   drop_list();
   auto begin = [self = self()](Permit granted) {
+    QUORATE_ASSERT(!self->permits_, "a sort that waits while it holds permits could deadlock");
     self->permits_ = std::move(granted);
     self->permits_since_ns_ = self->executor_->clock().monotonic_ns();
     if (self->wanted()) self->make_list();
