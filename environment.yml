@@ -11,12 +11,10 @@ dependencies:
   - pkg-config
   # the server
   - cereal
-  - fmt
   - jemalloc
   - libboost-devel
   - libxcrypt
   - openssl
-  - spdlog >=1.15  # older packages do not say which fmt they need
   - tomlplusplus
   - yaml-cpp
   - zlib

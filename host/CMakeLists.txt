@@ -24,7 +24,7 @@ if(QUORATE_CRYPTO MATCHES "\\.a$")
   endforeach()
 endif()
 set(include_directories ${QUORATE_OPENSSL_INCLUDE})
-foreach(header cereal/cereal.hpp fmt/format.h spdlog/logger.h toml++/toml.h yaml-cpp/yaml.h crypt.h zlib.h)
+foreach(header cereal/cereal.hpp toml++/toml.h yaml-cpp/yaml.h crypt.h zlib.h)
   string(MAKE_C_IDENTIFIER QUORATE_INCLUDE_${header} variable)
   quorate_need_header(${variable} ${header})
   list(APPEND include_directories ${${variable}})
@@ -53,7 +53,6 @@ foreach(folder address auth base bridge command_line config loader log loop net 
   target_include_directories(${library} SYSTEM PUBLIC ${include_directories})
   target_link_libraries(${library} PRIVATE Boost::headers)
   target_compile_definitions(${library} PRIVATE BOOST_DLL_USE_STD_FS
-    SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY  # Debian has these two as shared libraries only
     QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
   add_subdirectory(${folder})
   target_link_libraries(quorate_host INTERFACE ${library})

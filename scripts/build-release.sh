@@ -21,6 +21,10 @@ check_out() {
       chmod -R go-w "$source_dir.part" &&
       mv "$source_dir.part" "$source_dir" || return
   fi
+  # Releases up to 0.9.0 need two more libraries. Without apt, their CMake names what is missing.
+  if grep -q spdlog "$source_dir/host/CMakeLists.txt" && command -v apt-get >/dev/null; then
+    scripts/install-deps --build libspdlog-dev libfmt-dev </dev/null
+  fi
 }
 
 # build_release COMMIT [TARGET...]: builds the server and plugins of that commit, and any further targets, in

@@ -49,7 +49,7 @@ packages_of() {
 # The packages whose code is compiled into the programs, from static libraries or from headers.
 embedded_packages() {
   packages_of "$sysroot/usr/lib/$triplet"/lib{crypto,crypt,z,yaml-cpp,boost_program_options}.a \
-    "$sysroot"/usr/include/{spdlog/spdlog.h,fmt/format.h,toml++/toml.h,cereal/cereal.hpp,nlohmann/json.hpp}
+    "$sysroot"/usr/include/{toml++/toml.h,cereal/cereal.hpp,nlohmann/json.hpp}
 }
 
 # copy_licenses FOLDER PACKAGE...: with the common licence texts, to which Debian's copyright files refer.

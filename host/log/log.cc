@@ -2,9 +2,6 @@
 
 #include <pthread.h>
 #include <signal.h>
-#include <spdlog/logger.h>
-#include <spdlog/pattern_formatter.h>
-#include <spdlog/sinks/base_sink.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -24,39 +21,6 @@ using plugin::Status;
 
 namespace {
 
-spdlog::level::level_enum level_of(LogLevel level) {
-  switch (level) {
-    case LogLevel::kDebug:
-      return spdlog::level::debug;
-    case LogLevel::kInfo:
-      return spdlog::level::info;
-    case LogLevel::kWarn:
-      return spdlog::level::warn;
-    case LogLevel::kError:
-      return spdlog::level::err;
-    default:
-      return spdlog::level::critical;
-  }
-}
-
-// spdlog's end of a target. Only the output's thread uses it.
-class TargetSink final : public spdlog::sinks::base_sink<spdlog::details::null_mutex> {
- public:
-  TargetSink(std::unique_ptr<LogTarget> target, const std::atomic<bool>* abandoned)
-      : target_(std::move(target)), abandoned_(abandoned) {}
-
- private:
-  void sink_it_(const spdlog::details::log_msg& message) override {
-    spdlog::memory_buf_t line;
-    formatter_->format(message, line);
-    target_->write({line.data(), line.size()}, *abandoned_);
-  }
-  void flush_() override {}
-
-  std::unique_ptr<LogTarget> target_;
-  const std::atomic<bool>* abandoned_;
-};
-
 uint64_t unix_now_ns() {
   return static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::nanoseconds>(
                                    std::chrono::system_clock::now().time_since_epoch())
@@ -72,13 +36,7 @@ std::string_view text(ByteView v) { return {v.chars(), static_cast<size_t>(v.siz
 class LogSink::Output {
  public:
   Output(std::unique_ptr<LogTarget> target, LogFormat format, LogLevel least)
-      : format_(format), least_(least), target_(target.get()) {
-    auto sink = std::make_shared<TargetSink>(std::move(target), &abandoned_);
-    logger_ = std::make_unique<spdlog::logger>("quorate", sink);
-    logger_->set_level(spdlog::level::trace);
-    logger_->set_formatter(
-        std::make_unique<spdlog::pattern_formatter>("%v", spdlog::pattern_time_type::utc, "\n"));
-  }
+      : format_(format), least_(least), target_(std::move(target)) {}
 
   static void start(const std::shared_ptr<Output>& output) {
     sigset_t all;
@@ -99,7 +57,7 @@ class LogSink::Output {
       return;
     }
     tell_dropped();
-    append(level, line);
+    append(line);
   }
 
   bool flush(std::chrono::steady_clock::time_point until) {
@@ -126,15 +84,11 @@ class LogSink::Output {
  private:
   static constexpr size_t kMostLines = 16384;
   static constexpr uint64_t kMostBytes = 4u << 20;
-  struct Line {
-    LogLevel level;
-    std::string text;
-  };
 
   // REQUIRES: mutex_ is held.
-  void append(LogLevel level, std::string line) {
+  void append(std::string line) {
     bytes_ += line.size();
-    lines_.push_back({level, std::move(line)});
+    lines_.push_back(std::move(line));
     ++pushed_;
     changed_.notify_all();
   }
@@ -143,9 +97,9 @@ class LogSink::Output {
   void tell_dropped() {
     uint64_t count = std::exchange(dropped_, 0);
     if (count == 0) return;
-    append(LogLevel::kWarn, format_line(format_, LogLevel::kWarn, unix_now_ns(), "host/log",
-                                        "log lines were dropped: the output is too slow",
-                                        "{\"count\":" + std::to_string(count) + "}"));
+    append(format_line(format_, LogLevel::kWarn, unix_now_ns(), "host/log",
+                       "log lines were dropped: the output is too slow",
+                       "{\"count\":" + std::to_string(count) + "}"));
   }
 
   void reopen_target() {
@@ -162,13 +116,13 @@ class LogSink::Output {
     while (true) {
       changed_.wait(lock, [&] { return stopping_ || !lines_.empty(); });
       if (lines_.empty()) break;
-      std::vector<Line> batch = std::exchange(lines_, {});
+      std::vector<std::string> batch = std::exchange(lines_, {});
       lock.unlock();
       if (must_reopen_.exchange(false)) reopen_target();
-      for (const Line& line : batch) logger_->log(level_of(line.level), spdlog::string_view_t(line.text));
+      for (const std::string& line : batch) target_->write(line + '\n', abandoned_);
       lock.lock();
       // Only now: what is being written counts against the bound, too.
-      for (const Line& line : batch) bytes_ -= line.text.size();
+      for (const std::string& line : batch) bytes_ -= line.size();
       written_ += batch.size();
       if (lines_.empty()) tell_dropped();
       changed_.notify_all();
@@ -179,14 +133,13 @@ class LogSink::Output {
 
   const LogFormat format_;
   const LogLevel least_;
-  LogTarget* const target_;  // owned by logger_
+  const std::unique_ptr<LogTarget> target_;
   std::atomic<bool> must_reopen_{false};
-  std::unique_ptr<spdlog::logger> logger_;
   std::atomic<bool> abandoned_{false};
   std::atomic<uint64_t> dropped_total_{0};
   std::mutex mutex_;  // of what follows
   std::condition_variable changed_;
-  std::vector<Line> lines_;
+  std::vector<std::string> lines_;
   uint64_t bytes_ = 0;
   uint64_t pushed_ = 0;
   uint64_t written_ = 0;
