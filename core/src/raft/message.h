@@ -133,7 +133,4 @@ struct Envelope {
   Message message;
 };
 
-// The name of a message's type, for logs and counters: "AppendEntries".
-const char* message_name(const Message&);
-
 }  // namespace quorate::raft

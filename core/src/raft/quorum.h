@@ -69,7 +69,4 @@ VoteResult joint_vote(const MemberSet& incoming, const MemberSet& outgoing, Vote
   return a == VoteResult::kLost || b == VoteResult::kLost ? VoteResult::kLost : VoteResult::kPending;
 }
 
-// A picture for people: one line per voter, with a bar as long as the number of voters that are behind it.
-std::string describe_reached(const MemberSet& voters, const std::map<MemberId, uint64_t>& acked);
-
 }  // namespace quorate::raft

@@ -120,7 +120,6 @@ struct AppendTask {
 };
 
 enum class RoleKind : uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
-const char* role_name(RoleKind);
 
 struct SoftState {
   RoleKind role = RoleKind::kFollower;

@@ -15,20 +15,6 @@ Term term_of(const Message& message) {
 
 }  // namespace
 
-const char* message_name(const Message& message) {
-  constexpr const char* kNames[] = {
-      "PreVoteRequest", "PreVoteResponse", "VoteRequest",       "VoteResponse",     "AppendEntries",
-      "AppendResponse", "Heartbeat",       "HeartbeatResponse", "ReadIndexRequest", "ReadIndexResponse",
-      "TimeoutNow",     "InstallSnapshot", "SnapshotStatus"};
-  static_assert(std::size(kNames) == std::variant_size_v<Message>);
-  return kNames[message.index()];
-}
-
-const char* role_name(RoleKind role) {
-  constexpr const char* kNames[] = {"follower", "pre-candidate", "candidate", "leader"};
-  return kNames[static_cast<int>(role)];
-}
-
 Options options_for_timers(uint32_t tick_ms, uint32_t heartbeat_ms, uint32_t election_ms) {
   auto ticks = [&](uint32_t ms) { return std::max<uint32_t>(1, (ms + tick_ms - 1) / tick_ms); };
   Options o;

@@ -36,11 +36,11 @@ plugin::Buffer sealed(std::string body) {
 
 TEST(Frame, EveryMessageSurvives) {
   RandomMessages random(test::seed());
-  std::set<std::string> seen;
+  std::set<size_t> seen;
   for (int round = 0; round < 5000; ++round) {
     std::vector<Message> messages;
     for (uint64_t i = 1 + random.pick(5); i > 0; --i) messages.push_back(random.valid());
-    for (const Message& m : messages) seen.insert(raft::message_name(m));
+    for (const Message& m : messages) seen.insert(m.index());
     const plugin::Buffer frame = frame_of(messages);
     std::vector<Message> read;
     const char* error = nullptr;

@@ -1,5 +1,7 @@
 #include "core/raft/cluster.h"
 
+#include "core/raft/print.h"
+
 namespace quorate::raft::testing {
 
 Cluster::Cluster(uint32_t voters, Options options) : options_(options) {

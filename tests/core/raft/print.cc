@@ -1,5 +1,7 @@
 #include "core/raft/print.h"
 
+#include <cstdio>
+
 namespace quorate::raft::testing {
 namespace {
 
@@ -91,6 +93,44 @@ std::string print(const Ready& r, MemberId self) {
   for (const SnapshotOffer& o : r.snapshot_offers)
     out += "offered " + at(o.snapshot.index, o.snapshot.term) + " by " + n(o.from) + "\n";
   return out.empty() ? "nothing\n" : out;
+}
+
+const char* message_name(const Message& message) {
+  constexpr const char* kNames[] = {
+      "PreVoteRequest", "PreVoteResponse", "VoteRequest",       "VoteResponse",     "AppendEntries",
+      "AppendResponse", "Heartbeat",       "HeartbeatResponse", "ReadIndexRequest", "ReadIndexResponse",
+      "TimeoutNow",     "InstallSnapshot", "SnapshotStatus"};
+  static_assert(std::size(kNames) == std::variant_size_v<Message>);
+  return kNames[message.index()];
+}
+
+const char* role_name(RoleKind role) {
+  constexpr const char* kNames[] = {"follower", "pre-candidate", "candidate", "leader"};
+  return kNames[static_cast<int>(role)];
+}
+
+std::string describe_reached(const MemberSet& voters, const std::map<MemberId, uint64_t>& acked) {
+  if (voters.empty()) return "<empty majority quorum>";
+  const size_t n = voters.size();
+  auto value = [&](MemberId id) {
+    auto at = acked.find(id);
+    return at == acked.end() ? 0 : at->second;
+  };
+  std::string out(n, ' ');
+  out += "    idx\n";
+  for (MemberId id : voters) {
+    size_t behind = 0;
+    for (MemberId other : voters) behind += value(other) < value(id);
+    if (acked.count(id) == 0)
+      out += "?" + std::string(n, ' ');
+    else
+      out += std::string(behind, 'x') + ">" + std::string(n - behind, ' ');
+    char line[64];
+    std::snprintf(line, sizeof line, " %5llu    (id=%llx)\n", static_cast<unsigned long long>(value(id)),
+                  static_cast<unsigned long long>(id.value));
+    out += line;
+  }
+  return out;
 }
 
 }  // namespace quorate::raft::testing

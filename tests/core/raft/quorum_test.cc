@@ -4,6 +4,8 @@
 
 #include <random>
 
+#include "core/raft/print.h"
+
 namespace quorate::raft {
 namespace {
 
@@ -82,12 +84,12 @@ TEST(Quorum, Votes) {
 }
 
 TEST(Quorum, Picture) {
-  EXPECT_EQ(describe_reached(set({1, 2, 3}), reached({{1, 100}, {2, 101}, {3, 99}}).acked),
+  EXPECT_EQ(testing::describe_reached(set({1, 2, 3}), reached({{1, 100}, {2, 101}, {3, 99}}).acked),
             "       idx\n"
             "x>     100    (id=1)\n"
             "xx>    101    (id=2)\n"
             ">       99    (id=3)\n");
-  EXPECT_EQ(describe_reached(set({1}), {}), "     idx\n?      0    (id=1)\n");
+  EXPECT_EQ(testing::describe_reached(set({1}), {}), "     idx\n?      0    (id=1)\n");
 }
 
 }  // namespace

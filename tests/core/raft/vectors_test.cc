@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "core/raft/datadriven.h"
+#include "core/raft/print.h"
 #include "raft/config.h"
 #include "raft/progress.h"
 #include "raft/quorum.h"
