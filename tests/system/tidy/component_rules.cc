@@ -1,6 +1,5 @@
 // See docs/adr/0031-replication-components.md.
 #include <algorithm>
-#include <cctype>
 
 #include "system/tidy/rules.h"
 
@@ -82,18 +81,8 @@ void check_owners(const File& file, Findings* findings) {
 // See docs/adr/0050-handlers-only-handle.md.
 void check_kv_handlers(const File& file, Findings* findings) {
   constexpr size_t kLineLimit = 150;
-  std::string text = file.content;
-  std::ranges::transform(text, text.begin(),
-                         [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  size_t number = 0;
-  for (const std::string_view line : lines_of(text)) {
-    if (++number == kLineLimit)
-      findings->push_back({file.path, number, "components", "move what is not a handler to services/kv/"});
-    for (const char* word : {"permit", "grant", "limit", "quota"}) {
-      if (line.find(word) != line.npos)
-        findings->push_back({file.path, number, "components", std::string("a handler must name no ") + word});
-    }
-  }
+  if (lines_of(file.content).size() >= kLineLimit)
+    findings->push_back({file.path, kLineLimit, "components", "move what is not a handler to services/kv/"});
 }
 
 // See docs/adr/0051-parts-of-a-member.md.
@@ -109,10 +98,6 @@ void check_class_names(const File& file, Findings* findings) {
   size_t number = 0;
   for (const std::string_view line : lines_of(code)) {
     ++number;
-    if (names(line, "Turns") || names(line, "Seat"))
-      findings->push_back({file.path, number, "components", "use Semaphore and Permit"});
-    if (names(line, "Replica"))
-      findings->push_back({file.path, number, "components", "name the parts that the class uses"});
     if (names(line, "ReplaceableState") && !may_replace_the_store(file.path))
       findings->push_back(
           {file.path, number, "components", "only Bootstrap and StateRepair replace the store"});

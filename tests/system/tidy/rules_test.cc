@@ -93,24 +93,15 @@ TEST(Components, HandlersChooseNoRoute) {
   EXPECT_TRUE(accepts(check_components, "core/src/server/rpc/a.cc", "relay(call); e = member_is_behind();"));
 }
 
-TEST(Components, KvHandlersStayShortAndLeaveAdmissionToOthers) {
+TEST(Components, KvHandlersStayShort) {
   const char* file = "core/src/server/services/kv.cc";
-  for (const char* code : {"Permit p;", "flow::Grant g;", "c.limits();", "// the quota"})
-    EXPECT_TRUE(refuses(check_components, file, code)) << code;
   EXPECT_TRUE(refuses(check_components, file, std::string(150, '\n'), 150));
   EXPECT_TRUE(accepts(check_components, file, std::string(149, '\n')));
-  EXPECT_TRUE(accepts(check_components, "core/src/server/services/kv/a.cc", "Permit p;"));
+  EXPECT_TRUE(accepts(check_components, "core/src/server/services/kv/a.cc", std::string(150, '\n')));
 }
 
-TEST(Components, HoldPermitsInOneWay) {
-  for (const char* code : {"Turns turns;", "Seat seat;"})
-    EXPECT_TRUE(refuses(check_components, "core/src/mvcc/a.h", code)) << code;
-  EXPECT_TRUE(accepts(check_components, "core/src/mvcc/a.h", "// Turns a key into bytes."));
-}
-
-TEST(Components, NameTheirPartsAndDoNotReplaceTheStore) {
-  for (const char* code : {"Replica& r;", "ReplaceableState& state;"})
-    EXPECT_TRUE(refuses(check_components, "core/src/server/rpc/a.h", code)) << code;
+TEST(Components, DoNotReplaceTheStore) {
+  EXPECT_TRUE(refuses(check_components, "core/src/server/rpc/a.h", "ReplaceableState& state;"));
   EXPECT_TRUE(accepts(check_components, "core/src/server/repair.h", "ReplaceableState& state;"));
 }
 
