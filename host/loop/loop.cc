@@ -44,6 +44,7 @@ uint64_t real_monotonic_ns() { return read_clock(CLOCK_MONOTONIC); }
 
 thread_local const void* this_threads_loop = nullptr;
 thread_local uint64_t this_turns_input = 0;
+thread_local bool in_extra_pass = false;
 
 // Reports turns that take too long, from a thread that the loop cannot hold up.
 class Watchdog {
@@ -294,6 +295,24 @@ struct AsioExecutor::Impl final : public Readiness {
     } while (!deferred.empty());
   }
 
+  bool has_posted() {
+    std::lock_guard lock(mutex);
+    return !posted.empty();
+  }
+
+  void run_extra_passes() {
+    if (output_allowance(this_turns_input, 0).extra_passes == 0) return;
+    const uint64_t began = real_monotonic_ns();
+    OutputAllowance allowance = output_allowance(this_turns_input, began - now_ns);
+    in_extra_pass = true;
+    for (uint32_t pass = 0; pass < allowance.extra_passes && has_posted(); ++pass) {
+      run_posted();
+      run_deferred();
+      if (real_monotonic_ns() - began >= allowance.extra_ns) break;
+    }
+    in_extra_pass = false;
+  }
+
   void turn(bool block) {
     if (!block) {
       must_not_block = true;
@@ -308,6 +327,7 @@ struct AsioExecutor::Impl final : public Readiness {
     run_posted();
     run_timers();
     run_deferred();
+    run_extra_passes();
     this_turns_input = 0;
     in_turn = false;
     turns.fetch_add(1, std::memory_order_relaxed);
@@ -454,7 +474,8 @@ void AsioExecutor::need_turn_end() {
   if (!impl_->in_turn) again();
 }
 void AsioExecutor::count_input(uint64_t bytes) { this_turns_input += bytes; }
-uint32_t AsioExecutor::flush_rounds() { return flush_rounds_for(this_turns_input); }
+uint32_t AsioExecutor::flush_rounds() { return output_allowance(this_turns_input, 0).rounds; }
+bool AsioExecutor::is_extra_pass() { return in_extra_pass; }
 boost::asio::io_context& AsioExecutor::context() { return impl_->io; }
 
 }  // namespace quorate::host

@@ -2,7 +2,7 @@
 //
 // One turn of the loop: wait · readiness of sockets · posted tasks · timers that are due · deferred tasks,
 // then the turn-end hooks (where the sockets send what the turn produced), both until nothing is left. The
-// clock is read once per turn.
+// clock is read once per turn. A turn that has read much may run the tasks and hooks again (output_rule.h).
 //
 // Sockets do not go through Asio one by one. Waiting for one with Asio costs a system call (epoll_ctl) and a
 // queued operation per wait; here they are registered once, edge-triggered, in an epoll set of our own that
@@ -108,6 +108,7 @@ class AsioExecutor final : public Executor {
   // These concern the turn that runs on the calling thread, with the loops nested in it. See output_rule.h.
   static void count_input(uint64_t bytes);
   static uint32_t flush_rounds();
+  static bool is_extra_pass();  // then no socket is to be read
 
   // For running this loop within a turn of another, which began at `now_ns`, while no thread runs it. The
   // other loop watches the sockets then, and passes their events on.

@@ -143,6 +143,10 @@ void Hub::post_again() {
 
 // Members; then clients, those that wait longest first, as many as this turn has time for.
 void Hub::run_again(bool all_of_them) {
+  if (!all_of_them && AsioExecutor::is_extra_pass()) {
+    executor->at(now_ns(), [self = shared_from_this()] { self->run_again(false); });
+    return;
+  }
   again_is_posted_ = false;
   std::vector<SocketConnection*> peers;
   peers.swap(peers_again_);
