@@ -49,10 +49,9 @@ void Server::assemble_pipeline() {
       }});
   r.forwarded = std::make_unique<ForwardedProposals>(
       ForwardedProposals::Parts{*r.scheduler, *storage_.raft, *r.proposals, authorize});
-  // Writers cannot spare CPU time for both a list and a compaction's merges. A list ends even at a slow pace,
-  // but a watcher that is slower than the writers never catches up.
+  // Writers cannot spare CPU time for both a list and a compaction's merges.
   const auto has_long_reads = [this] {
-    return hub_->unsynced() != 0 || (state_.store().has_running_reads() && !state_.store().is_compacting());
+    return state_.store().has_running_reads() && !state_.store().is_compacting();
   };
   r.apply_queue = std::make_unique<ApplyQueue>(
       ApplyQueue::Parts{*r.scheduler, env_.runtime.log, *storage_.raft, *r.member_health, *r.proposals,

@@ -36,7 +36,7 @@ class ApplyQueue {
     ReplicatedState& state;
     SlowLog& slow_log;
     telemetry::NodeMetrics& metrics;
-    std::function<bool()> has_long_reads;  // such as lists and catch-ups, which take a step in each iteration
+    std::function<bool()> has_long_reads;  // such as lists, which take a step in each iteration
   };
   struct Events {
     std::function<void(std::span<const mvcc::Event>)> on_keys_changed;
