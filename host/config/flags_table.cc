@@ -248,7 +248,7 @@ const std::vector<FlagRow> kFlags = {
      "Old values that one step of a compaction deletes. If they average 1 KiB or more, the deletions of up "
      "to 64 steps are sent to the engine together."},
     {kBehaviour, "compaction-sleep-interval", kDuration, "10ms", kHonoured,
-     "Pause between two steps of a compaction. Unless this flag or --compaction-batch-limit is set, pauses "
+     "Pause for each batch of a compaction. Unless this flag or --compaction-batch-limit is set, pauses "
      "are skipped to keep up with the writes."},
     {kBehaviour, "watch-progress-notify-interval", kDuration, "10m", kHonoured,
      "Interval of progress notifications to idle watches. At least 100ms."},

@@ -82,9 +82,7 @@ void HistoryCompaction::compaction_slice() {
   uint32_t trimmed = 0;
   while (trimmed < most && compact_one(std::min(horizon_, limit), &trimmed)) {
   }
-  // Removals take the memory that clients' writes need while the engine is behind.
-  const bool may_remove = trimmed < most && (!writer_.is_behind() || steps_owed_ >= most);
-  const uint64_t removed = may_remove ? remove_records(most) : 0;
+  const uint64_t removed = trimmed < most ? remove_records(most) : 0;
   if (trimmed + removed != 0) report_progress(removed);
   writer_.metrics().compacted_records += removed;
   writer_.metrics().compaction_pause.observe(writer_.stopwatch().monotonic_ns() - began_ns);

@@ -161,14 +161,15 @@ TEST_F(Removals, AreNotDelayedByFurtherCompactions) {
   EXPECT_FALSE(rig_.disk->live[mvcc::kRecordsKeyspace].contains(oldest));
 }
 
-TEST_F(Removals, WaitForAnEngineThatIsBehind) {
+// Inserts can keep an engine behind for hours, and the next sweep frees no quota before this one has ended.
+TEST_F(Removals, DoNotStopForAnEngineThatIsBehind) {
   rig_.options.unsynced_bytes = 32u << 10;  // and the engine is synced only every 5 s
   compact(6000, 10);
-  rig_.executor.advance(4'500'000'000);
-  EXPECT_LT(records(), 6001u);
-  EXPECT_LT(rig_.store->retained_bytes(), 2 * rig_.options.unsynced_bytes);
-  for (int i = 0; i < 100 && records() != 1; ++i) rig_.settle();
+  rig_.executor.hold(Lane::kEngineSync);
+  rig_.executor.advance(9'000'000'000);
+  EXPECT_GT(rig_.store->retained_bytes(), rig_.options.unsynced_bytes);
   EXPECT_EQ(records(), 1u);
+  rig_.executor.resume(Lane::kEngineSync);
 }
 
 }  // namespace
