@@ -4,8 +4,9 @@
 // ones stay within 8 MiB, or if it is alone. The others wait in the order of their arrival, and so their
 // bytes stay at the client, however many calls it makes.
 //
-// A message of at most half the size of the first waiting one may pass, up to 1 MiB in all. Those count
-// separately, so they do not delay the waiting ones.
+// Two kinds of message pass the waiting ones: one that still fits into the 8 MiB, unless the first waiting
+// one is larger than that, and one of at most half the size of the first waiting one, up to 1 MiB in all.
+// They count separately, so they do not delay the waiting ones.
 //
 // When many first windows have piled up, new calls get a smaller one.
 //
@@ -105,7 +106,11 @@ class ReceiveWindow {
   bool try_pass(Call& call) {
     constexpr uint64_t kMaxPassedBytes = 1u << 20;
     const uint64_t bytes = call.in.announced();
-    if (2 * bytes > waiting_.front()->in.announced() || passed_bytes_ + bytes > kMaxPassedBytes) return false;
+    const uint64_t first = waiting_.front()->in.announced();
+    const bool fits =
+        first <= kMaxLargeMessageBytes && admitted_bytes_ + bytes + passed_bytes_ <= kMaxLargeMessageBytes;
+    const bool is_small = 2 * bytes <= first && passed_bytes_ + bytes <= kMaxPassedBytes;
+    if (!fits && !is_small) return false;
     call.window_slot.state_ = State::kPassed;
     call.window_slot.bytes_ = static_cast<uint32_t>(bytes);
     passed_bytes_ += call.window_slot.bytes_;

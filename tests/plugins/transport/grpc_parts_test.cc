@@ -123,6 +123,20 @@ TEST(ReceiveWindow, KeepsThePassingLaneFreeOfMessagesLikeTheWaitingOnes) {
   }
 }
 
+TEST(ReceiveWindow, LetsAMessageThatFitsPassABacklogWithoutDelayingIt) {
+  using Admission = ReceiveWindow<Upload>::Admission;
+  ReceiveWindow<Upload> window(65'535);
+  std::vector<Upload> backlog(60, {{1'400'000}});
+  for (size_t i = 0; i < backlog.size(); ++i)
+    EXPECT_EQ(window.admit(backlog[i]), i < 5 ? Admission::kAdmitted : Admission::kWaiting);
+  Upload fitting{{1'200'000}}, second{{1'200'000}};
+  EXPECT_EQ(window.admit(fitting), Admission::kAdmitted);
+  EXPECT_EQ(window.admit(second), Admission::kWaiting);
+  std::vector<Upload*> admitted;
+  window.leave(backlog[0], [&](Upload* upload) { admitted.push_back(upload); });
+  EXPECT_EQ(admitted, std::vector{&backlog[5]});
+}
+
 TEST(ReceiveWindow, ShrinksTheFirstWindowUntilMostHasBeenTaken) {
   ReceiveWindow<Upload> window(65'535);
   EXPECT_TRUE(window.adapt_first_window(5u << 20, 65'535));
