@@ -47,8 +47,11 @@ std::vector<std::string> values_of(const json_t* claim) {
 }
 
 // A provider signs logout tokens like ID tokens, with the same issuer, audience and subject.
-bool is_logout_token(const json_t* header) {
-  std::string type(text_at(header, "typ"));
+// The event is required in them, and the type only recommended.
+bool is_logout_token(const Token& token) {
+  const json_t* events = json_object_get(token.claims.get(), "events");
+  if (json_object_get(events, "http://schemas.openid.net/event/backchannel-logout") != nullptr) return true;
+  std::string type(text_at(token.header.get(), "typ"));
   for (char& c : type) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
   return type == "logout+jwt" || type == "application/logout+jwt";
 }
@@ -58,8 +61,6 @@ Status check_header(const json_t* header, const ProviderOptions& provider) {
   if (std::ranges::count(provider.algorithms, algorithm) == 0)
     return invalid("the token's algorithm " + in_quotes(algorithm) + " is not in the option algorithms");
   if (json_object_get(header, "crit") != nullptr) return invalid("the token has a critical header extension");
-  if (is_logout_token(header))
-    return invalid("the token is a logout token; pass an ID token or an access token");
   return {};
 }
 
@@ -87,6 +88,8 @@ Status check_times(const json_t* claims, uint64_t now_unix_s, uint64_t* expires_
 Status read_user(const Token& token, const ProviderOptions& provider, uint64_t now_unix_s, User* out) {
   const json_t* claims = token.claims.get();
   if (Status s = check_header(token.header.get(), provider); !s.ok()) return s;
+  if (is_logout_token(token))
+    return invalid("the token is a logout token; pass an ID token or an access token");
   if (Status s = check_audience(claims, provider); !s.ok()) return s;
   if (Status s = check_times(claims, now_unix_s, &out->expires_unix_s); !s.ok()) return s;
   const std::string_view name = text_of(find_claim(claims, provider.username_claim));

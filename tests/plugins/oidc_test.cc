@@ -166,6 +166,18 @@ TEST_F(Oidc, ALogoutTokenIsTheOnlyTypeThatIsRefused) {
     EXPECT_EQ(verify(key_.sign(claims(), {{"typ", type}})), kAnn) << type;
 }
 
+TEST_F(Oidc, ALogoutTokenIsKnownByItsEventToo) {
+  use();
+  const auto with_event = [this](const char* name) {
+    Json changes;
+    changes["events"][name] = Json::object();
+    return verify_with(changes);
+  };
+  EXPECT_PRED2(has, with_event("http://schemas.openid.net/event/backchannel-logout"),
+               "the token is a logout");
+  EXPECT_EQ(with_event("another"), kAnn);
+}
+
 TEST_F(Oidc, AnAlgorithmThatIsNotConfiguredOrDoesNotFitTheKeyIsRefused) {
   const SigningKey rsa("rsa", 2048), weak("weak", 1024);
   Json pinned = rsa.jwk(), for_encryption = rsa.jwk();
