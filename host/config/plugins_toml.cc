@@ -46,7 +46,9 @@ std::string spelling_advice(Kind kind, const std::string& given) {
     return std::string("; it belongs in ") +
            (other == Kind::kStorage ? "[storage]" : std::string("[[") + plugin::kind_name(other) + "]]");
   if (given.find_first_of("/.") != std::string::npos) return "; a library's file belongs in the key path";
-  if (given.starts_with(plugin::kind_name(kind))) return "; `quorate plugin list --all` prints the names";
+  // The kind may be there already, with a capital or behind "lib".
+  if (given.find(plugin::kind_name(kind) + 1) != std::string::npos)
+    return "; `quorate plugin list --all` prints the names";
   return "; write plugin = " + in_quotes(full_plugin_name(kind, given));
 }
 

@@ -189,6 +189,10 @@ TEST(PluginsToml, Errors) {
       {"[storage]\nplugin='rocksdb'\n",
        "f:2: storage.plugin: \"rocksdb\" is not of the form storage-NAME; write plugin = "
        "\"storage-rocksdb\""},
+      {"[storage]\nplugin='libstorage-lmdb'\n",
+       "f:2: storage.plugin: \"libstorage-lmdb\" is not of the form storage-NAME; `quorate plugin list "
+       "--all` "
+       "prints the names"},
       {"[storage]\nplugin='transport-grpc'\n",
        "f:2: storage.plugin: \"transport-grpc\" is not of the form storage-NAME; it belongs in "
        "[[transport]]"},
