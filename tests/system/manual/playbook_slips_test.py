@@ -178,6 +178,11 @@ class Folders(Planned):
         shutil.rmtree(self.folder / "ca")
         self.assertFalse(any(steps.get("folder_record") for steps in self.accepts()["steps"].values()))
 
+    def test_a_folder_whose_record_is_encrypted_works(self):
+        self.deliver()
+        (self.folder / "ca/setup.json").write_text("$ANSIBLE_VAULT;1.1;AES256\n3630\n")
+        self.assertFalse(any(steps.get("folder_record") for steps in self.accepts()["steps"].values()))
+
     def unpack_0_9_0(self):
         """It has a promoted standby, a backup service and a revoked client. The fixture lacks only the keys."""
         with tarfile.open(Path(__file__).with_name("testdata") / "setup-0.9.0.tar.gz") as archive:

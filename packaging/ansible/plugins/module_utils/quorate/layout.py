@@ -98,10 +98,11 @@ class Layout:
 
     @functools.cached_property
     def record(self) -> dict[str, Any] | None:
-        """That of `setup`. None: the operator keeps the folder `ca` elsewhere."""
+        """That of `setup`. None: the operator keeps the folder `ca` elsewhere, or has encrypted it."""
         path = self.folder / "ca/setup.json"
         try:
-            return dict(json.loads(path.read_bytes()))
+            content = path.read_bytes()
+            return None if content.startswith(b"$ANSIBLE_VAULT") else dict(json.loads(content))
         except (FileNotFoundError, PermissionError):
             return None
         except (ValueError, TypeError) as error:
