@@ -163,6 +163,7 @@ void explain_retirement(const Record& record, const std::string& cluster) {
   const std::vector<Holder> members = record.members(cluster);
   if (members.empty()) return;
   print(
+      "The playbooks take none of the following steps.\n"
       "After the promotion, save a snapshot and keep it. A backup agent pauses for a minute when it moves to "
       "another cluster, and only "
       "this snapshot has the revisions of that time:\n  quoratectl snapshot save promotion.db\n");
@@ -196,7 +197,7 @@ void explain_revocation(const Directory& directory, const std::vector<Holder*>& 
   if (std::ranges::any_of(holders, &Holder::is_member))
     print(
         "Clients read no revocation list. Stop the revoked member, and `member remove` or `member replace` "
-        "it.\n");
+        "it. deploy.yml does neither.\n");
   if (std::ranges::any_of(holders,
                           [](const Holder* one) { return one->is_member() || one->name == kAdministrator; }))
     print("That folder also held root's password. If it may have leaked:\n  quoratectl user passwd root\n");
