@@ -106,7 +106,7 @@ class Files(ShellTest):
     def test_the_steps_that_the_playbook_leaves_out_are_marked(self):
         self.sh("quoratectl setup n1=a n2=b n3=c; quoratectl setup --standby=dr s1=g")
         self.assertRegex(self.sh("quoratectl setup --revoke=n3"), r"`member remove`.* deploy.yml does neither")
-        self.assertRegex(self.sh("quoratectl setup --primary=dr"), r"none of the following steps.\n.*save a snapshot")
+        self.assertRegex(self.sh("quoratectl setup --primary=dr"), r"only stops and disables .*\n.*save a snapshot")
 
     def test_a_record_of_version_1_is_read_and_a_newer_one_is_refused(self):
         self.sh("quoratectl setup x=h; rm -r quorate-cluster/members")

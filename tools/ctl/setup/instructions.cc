@@ -163,7 +163,7 @@ void explain_retirement(const Record& record, const std::string& cluster) {
   const std::vector<Holder> members = record.members(cluster);
   if (members.empty()) return;
   print(
-      "The playbooks take none of the following steps.\n"
+      "Of the following steps, deploy.yml only stops and disables the old members.\n"
       "After the promotion, save a snapshot and keep it. A backup agent pauses for a minute when it moves to "
       "another cluster, and only "
       "this snapshot has the revisions of that time:\n  quoratectl snapshot save promotion.db\n");
