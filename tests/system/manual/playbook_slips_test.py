@@ -180,8 +180,9 @@ class Folders(Planned):
 
     def test_a_folder_whose_record_is_encrypted_works(self):
         self.deliver()
-        (self.folder / "ca/setup.json").write_text("$ANSIBLE_VAULT;1.1;AES256\n3630\n")
-        self.assertFalse(any(steps.get("folder_record") for steps in self.accepts()["steps"].values()))
+        for content in (b"$ANSIBLE_VAULT;1.1;AES256\n3630\n", b"\0GITCRYPT\0\xff", b'{"data": "ENC[]", "sops": {}}'):
+            (self.folder / "ca/setup.json").write_bytes(content)
+            self.assertFalse(any(steps.get("folder_record") for steps in self.accepts()["steps"].values()))
 
     def unpack_0_9_0(self):
         """It has a promoted standby, a backup service and a revoked client. The fixture lacks only the keys."""

@@ -102,7 +102,7 @@ class Layout:
         path = self.folder / "ca/setup.json"
         try:
             content = path.read_bytes()
-            return None if content.startswith(b"$ANSIBLE_VAULT") else dict(json.loads(content))
+            return dict(json.loads(content)) if b'"holders"' in content else None
         except (FileNotFoundError, PermissionError):
             return None
         except (ValueError, TypeError) as error:
