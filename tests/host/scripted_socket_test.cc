@@ -89,6 +89,16 @@ TEST(ScriptedSocket, ANewerOfferReplacesTheOlderAndIsTakenOnce) {
   EXPECT_EQ(script.count("no offer"), 1u);
 }
 
+TEST(ScriptedSocket, AnOfferThatIsBeingClosedCannotBeTaken) {
+  Script script(0, ListenerRole::kPeer, Security::kPlaintext);
+  Link& link = script.accept();
+  script.peer_writes(link, offer_of(7));
+  script.on_loop([&] { link.connection->close(CloseMode::kGraceful); });
+  script.take_offer(7);
+  EXPECT_FALSE(link.has_session);
+  EXPECT_EQ(script.count("no offer"), 1u);
+}
+
 // Takes random steps, of which most make sense for the connection's state.
 class RandomScript {
  public:
