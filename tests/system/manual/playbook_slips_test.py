@@ -180,9 +180,12 @@ class Folders(Planned):
 
     def test_a_folder_whose_record_is_encrypted_works(self):
         self.deliver()
-        for content in (b"$ANSIBLE_VAULT;1.1;AES256\n3630\n", b"\0GITCRYPT\0\xff", b'{"data": "ENC[]", "sops": {}}'):
+        for content in (b"$ANSIBLE_VAULT;1.1;AES256\n3630\n", b"\0GITCRYPT\0\xff", b'{"data": "ENC[]", "sops": {}}',
+                        b'{"holders": [], "token": "ENC[x]", "sops": {}}'):
             (self.folder / "ca/setup.json").write_bytes(content)
-            self.assertFalse(any(steps.get("folder_record") for steps in self.accepts()["steps"].values()))
+            plan = self.accepts()
+            self.assertFalse(any(steps.get("folder_record") for steps in plan["steps"].values()))
+            self.assertIn("missing, encrypted or damaged", " ".join(plan["notes"]))
 
     def unpack_0_9_0(self):
         """It has a promoted standby, a backup service and a revoked client. The fixture lacks only the keys."""

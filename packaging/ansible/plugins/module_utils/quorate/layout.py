@@ -102,7 +102,8 @@ class Layout:
         path = self.folder / "ca/setup.json"
         try:
             content = path.read_bytes()
-            return dict(json.loads(content)) if b'"holders"' in content else None
+            # sops leaves the keys of a JSON file readable, and encrypts only the values.
+            return dict(json.loads(content)) if b'"holders"' in content and b'"ENC[' not in content else None
         except (FileNotFoundError, PermissionError):
             return None
         except (ValueError, TypeError) as error:

@@ -83,6 +83,9 @@ class Plan:
                           f"has ended without releasing them, add -e quorate_consent={words}")
 
     def _refuse_an_older_folder(self) -> None:
+        if self.layout.record is None:
+            self.notes.append("ca/setup.json is missing, encrypted or damaged, so this run cannot recognize every "
+                              "older copy of the folder.")
         lacked = {}
         for service, host in self.hosts.items():
             with self.about(service):
