@@ -86,6 +86,22 @@ TEST_F(Removals, ThatACrashInterruptsAreMadeAfterTheRestart) {
   EXPECT_EQ(rig_.store->keys(), 1u);
 }
 
+TEST_F(Removals, AfterARestartSpareWhatTheCompactedRevisionStillHas) {
+  ASSERT_TRUE(rig_.open().ok());
+  rig_.put("overwritten", "old");
+  rig_.put("deleted", "old");
+  rig_.remove("deleted");
+  const int64_t revision = rig_.store->revision();
+  rig_.put("overwritten", "new");
+  rig_.compact(revision);
+  rig_.settle();
+  ASSERT_EQ(records(), 3u);
+  rig_.power_cut(rig_.disk->unsynced.size());
+  rig_.restart();
+  rig_.settle();
+  EXPECT_EQ(records(), 3u);
+}
+
 TEST_F(Removals, ComeInTheOrderOfRevisions) {
   ASSERT_TRUE(rig_.open().ok());
   churn(rig_, 1500);
