@@ -28,12 +28,24 @@ size_t ManualExecutor::offloaded(Lane lane) const {
   return it == lanes_.end() ? 0 : it->second.size();
 }
 
+void ManualExecutor::post(Task task) {
+  const std::lock_guard lock(posted_mutex_);
+  posted_.push_back(std::move(task));
+}
+
+size_t ManualExecutor::count_posted() {
+  const std::lock_guard lock(posted_mutex_);
+  return posted_.size();
+}
+
 bool ManualExecutor::turn() {
   bool worked = false;
   // Only what was there when the turn began: tasks posted by tasks belong to the next turn.
-  for (size_t n = posted_.size(); n > 0 && !posted_.empty(); --n) {
+  for (size_t n = count_posted(); n > 0 && count_posted() > 0; --n) {
+    std::unique_lock lock(posted_mutex_);
     Task task = std::move(posted_.front());
     posted_.pop_front();
+    lock.unlock();
     task();
     worked = true;
   }
@@ -65,7 +77,7 @@ bool ManualExecutor::run_offloaded() {
   lanes_[lane].pop_front();
   next.work();
   next.work = nullptr;  // what it holds goes before `done` runs, as with a real thread
-  if (next.done) posted_.push_back(std::move(next.done));
+  if (next.done) post(std::move(next.done));
   return true;
 }
 
@@ -92,12 +104,14 @@ void ManualExecutor::advance(uint64_t ns) {
 
 void ManualExecutor::kill() {
   // Destroying a task may schedule another.
-  while (!posted_.empty() || !deferred_.empty() || !timers_.empty() || !lanes_.empty()) {
+  while (count_posted() > 0 || !deferred_.empty() || !timers_.empty() || !lanes_.empty()) {
+    std::unique_lock lock(posted_mutex_);
     auto posted = std::move(posted_);
+    posted_.clear();
+    lock.unlock();
     auto deferred = std::move(deferred_);
     auto timers = std::move(timers_);
     auto lanes = std::move(lanes_);
-    posted_.clear();
     deferred_.clear();
     timers_.clear();
     lanes_.clear();

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <mutex>
 #include <random>
 #include <set>
 #include <vector>
@@ -24,7 +25,8 @@ class ManualClock final : public plugin::Counted<plugin::Clock> {
   std::atomic<uint64_t> now_{1'000'000'000};
 };
 
-// All methods on the test's thread. Nothing runs inside a call that schedules it: tests see what is in
+// The threads of a real engine may call post(). Every other method must be called
+// on the test's thread. Nothing runs inside a call that schedules it: tests see what is in
 // flight. Turn of the loop: every posted task, then (repeatedly) the deferred ones. Offloaded work runs
 // between turns, on this thread, one task of the first non-empty lane after each turn; its `done` is posted.
 // With a seed the choice between the next turn and the next lane, and which lane, is drawn from it: other
@@ -34,7 +36,7 @@ class ManualExecutor final : public Executor {
   ManualExecutor() = default;
   explicit ManualExecutor(uint64_t seed) : permuted_(true), random_(seed) {}
 
-  void post(Task task) override { posted_.push_back(std::move(task)); }
+  void post(Task task) override;
   void defer(Task task) override { deferred_.push_back(std::move(task)); }
   TimerId at(uint64_t monotonic_ns, Task task) override;
   void cancel(TimerId id) override;
@@ -63,10 +65,12 @@ class ManualExecutor final : public Executor {
     Task work;
     Task done;
   };
+  size_t count_posted();
   bool turn();
   bool run_offloaded();
 
   ManualClock clock_;
+  std::mutex posted_mutex_;
   std::deque<Task> posted_;
   std::deque<Task> deferred_;
   std::map<std::pair<uint64_t, TimerId>, Task> timers_;

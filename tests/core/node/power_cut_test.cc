@@ -2,14 +2,32 @@
 // transaction be torn, whatever subset of the unsynced sectors and directory entries the disk keeps.
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <cstdlib>
 #include <map>
+#include <thread>
 
 #include "support/cache_misses.h"
 #include "support/node_rig.h"
 
 namespace quorate::test {
 namespace {
+
+// RocksDB reports a flush or an error from a thread of its own, also while the rig cuts the power.
+TEST(PowerCutRig, TakesTasksFromAnotherThread) {
+  constexpr int kTasks = 200'000;
+  ManualExecutor executor;
+  int ran = 0;
+  std::atomic<bool> is_done = false;
+  std::thread engine([&] {
+    for (int i = 0; i < kTasks; ++i) executor.post([&] { ++ran; });
+    is_done = true;
+  });
+  while (!is_done) executor.step();
+  engine.join();
+  executor.run_until_idle();
+  EXPECT_EQ(ran, kTasks);
+}
 
 struct KeyState {
   uint64_t acknowledged = 0;  // the highest value of an acknowledged write
