@@ -56,15 +56,11 @@ def keep_setup(options: argparse.Namespace) -> None:
 
 
 def compare_command(name: str, options: argparse.Namespace, out: Path) -> list[str]:
-    run = RUNS[name]
-    flags = run.flags.split()
+    flags = RUNS[name].arguments(str(options.etcd))
     if options.smoke:
         flags = [flag for flag in flags if flag.split("=")[0] not in SMOKE_FLAGS]
         flags += [f"{flag}={value}" for flag, value in SMOKE_FLAGS.items()]
-    flags += [f"--etcd={options.etcd}"] if run.with_etcd else []
-    flags += [] if run.restarts else ["--restart=false"]
-    return [str(options.bin / "quorate-bench"), "compare", f"--engines={run.engines}", *flags,
-            f"--work-dir={options.work_dir}", f"--out={out}"]
+    return [str(options.bin / "quorate-bench"), "compare", *flags, f"--work-dir={options.work_dir}", f"--out={out}"]
 
 
 def measure(name: str, options: argparse.Namespace) -> None:

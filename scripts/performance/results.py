@@ -9,7 +9,8 @@ MISSING = "none"
 
 def number(value: float, digits: int = 2) -> str:
     """Rounds to that many significant digits, but keeps every digit before the decimal point."""
-    decimals = 0 if value == 0 else max(0, digits - 1 - math.floor(math.log10(abs(value))))
+    rounded = float(f"{value:.{digits}g}")  # 0.996 has as many decimals as 1.0
+    decimals = 0 if value == 0 else max(0, digits - 1 - math.floor(math.log10(abs(rounded))))
     return f"{value:,.{decimals}f}"
 
 
@@ -20,6 +21,7 @@ class Workload:
         manifest = json.loads((folder / run / "manifest.json").read_text())
         workload = next(each for each in manifest["workloads"] if each["name"] == name)
         self.figures: dict[str, Any] = {figure["id"]: figure for figure in workload["figures"]}
+        self.rounds: list[int] = workload["finished_rounds"]
 
     def _cell(self, figure: str, column: str, server: int) -> Any:
         return self.figures[figure][column][server] if figure in self.figures else None
@@ -44,9 +46,8 @@ class Workload:
         if not cell:
             return MISSING
         text = f"{number(cell['geometric_mean'])}x"
-        if not with_range or cell["min"] == cell["max"]:
-            return text
-        return f"{text} ({number(cell['min'])}-{number(cell['max'])})"
+        low, high = number(cell["min"]), number(cell["max"])
+        return f"{text} ({low}-{high})" if with_range and low != high else text
 
 
 def doubts(folder: Path) -> list[str]:

@@ -8,6 +8,10 @@ class Run(NamedTuple):
     with_etcd: bool = True
     restarts: bool = False
 
+    def arguments(self, etcd: str) -> list[str]:
+        return [*self.flags.split(), f"--engines={self.engines}", *([f"--etcd={etcd}"] if self.with_etcd else []),
+                *([] if self.restarts else ["--restart=false"])]
+
 
 RUNS = {
     "small": Run("--workloads=put,put-tls,put-json,get,watch-latency --settle=1s"),

@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Iterable, Sequence
 
 from results import MISSING, Workload, number
-from runs import PAUSES
+from runs import PAUSES, RUNS
 
 RATE, CPU, STALL = "ops_per_s", "server_cpu_us", "longest_stall_ms"
 # A run, its workload, and the row's name.
@@ -18,7 +18,7 @@ LOADS = [
     ("kubernetes-16k", "kubernetes-16k", "The mix with pods of 16 kB, three members, TLS"),
     ("overwrite-4k", "overwrite-4k", "4 KiB overwrites with compactions"),
     ("put-100k", "put-100k", "100 kB puts"),
-    ("small", "watch-latency", "Events for 100 watchers, at a fixed rate"),
+    ("small", "watch-latency", "Events for 100 watchers, at 500 puts a second"),
 ]
 LARGE_STORE = {
     "fill_s": "Fill, s",
@@ -56,7 +56,7 @@ def throughput(folder: Path) -> str:
 
 def footprint(folder: Path) -> str:
     columns = {"write_amplification": "Bytes written per byte put", "disk_mib": "Disk, MiB",
-               "memory_mib": "Anonymous memory, MiB", "p99_ms": "p99, ms", STALL: "Longest stall, ms"}
+               "memory_mib": "Anonymous memory, MiB", "peak_rss_mib": "Peak resident memory, MiB"}
     return table(["Load", *columns.values()],
                  ([label, *map(Workload(folder, run, name).pair, columns)]
                   for run, name, label in LOADS if run == name))
@@ -93,8 +93,10 @@ def pauses(folder: Path) -> str:
 
 def large_store(folder: Path) -> str:
     w = Workload(folder, "large-store", "large-store")
-    return table(["Step", "etcd / Quorate", "Ratio"],
-                 ([label, w.pair(figure), w.ratio(figure)] for figure, label in LARGE_STORE.items()))
+    rows = [[label, w.pair(figure), w.ratio(figure)] for figure, label in LARGE_STORE.items()]
+    # A put that times out ends its round, so the servers' medians can be of different numbers of rounds.
+    rows.append(["Rounds that finished; only these count", " / ".join(map(str, w.rounds)), ""])
+    return table(["Step", "etcd / Quorate", "Ratio"], rows)
 
 
 def ceiling(folder: Path) -> str:
@@ -166,6 +168,11 @@ def headlines(folder: Path) -> str:
                   for run, name, server, label in rows))
 
 
+def commands(_: Path) -> str:
+    return table(["Run", "Arguments of `quorate-bench compare`"],
+                 ([f"`{name}`", f"`{' '.join(run.arguments('ETCD'))}`"] for name, run in RUNS.items()))
+
+
 def advantages(folder: Path) -> dict[str, float]:
     """Returns the rows of the chart: how many times better than etcd Quorate is."""
     rows = [("three-members", "put", RATE, 1, "Small puts, three members: rate"),
@@ -174,7 +181,7 @@ def advantages(folder: Path) -> dict[str, float]:
             ("kubernetes", "kubernetes", RATE, 1, "Kubernetes-like mix: rate"),
             ("kubernetes", "kubernetes", "disk_mib", 1, "Kubernetes-like mix: disk space"),
             ("kubernetes", "kubernetes", "memory_mib", 1, "Kubernetes-like mix: anonymous memory"),
-            ("latency", "kubernetes", "p999_ms", 1, "Kubernetes-like mix at one load: p99.9"),
+            ("latency", "kubernetes", "p999_ms", 1, "Kubernetes-like mix at equal load: p99.9"),
             ("lists", "list-uncached", RATE, 1, "Uncached lists: rate"),
             ("lists", "list-uncached", RATE, 2, "Uncached lists with LMDB: rate"),
             ("lists", "list-stream", RATE, 1, "Uncached RangeStream: rate"),
@@ -195,5 +202,5 @@ def advantages(folder: Path) -> dict[str, float]:
 
 def all_tables(folder: Path) -> dict[str, str]:
     makers = (machine, throughput, footprint, latency, pauses, large_store, ceiling, lists, index_records, many_keys,
-              large_cluster, engines, headlines)
+              large_cluster, engines, commands, headlines)
     return {make.__name__.replace("_", "-"): make(folder) for make in makers}

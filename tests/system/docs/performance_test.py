@@ -53,11 +53,11 @@ class Measure(unittest.TestCase):
         tables = (self.out / "tables.md").read_text()
         self.assertIn("| 1.2.3, commit abc123 | 3.7.1 | 8 × A CPU | 32 GiB | A system, xfs |", tables)
         self.assertIn("| 100 kB puts | 1,000 / 4,200 | 4.2x (2.1-8.4) | none / none | none |", tables)
+        self.assertIn("| `leases` | `--workloads=lease-expiry --rounds=1 --settle=1s --engines=rocksdb", tables)
         self.assertRegex((self.out / "wins.svg").read_text(), r"with LMDB: rate.*\n.*#d55e00.*\n.*>2.0x<")
         pages = (ROOT / "docs/reference/performance.md").read_text() + (ROOT / "README.md").read_text()
         marked = set(re.findall(r"<!-- table: (\S+) -->", pages))
-        self.assertIn("headlines", marked)
-        self.assertLessEqual(marked, set(re.findall(r"(?m)^## (.*)", tables)))
+        self.assertEqual(marked, set(re.findall(r"(?m)^## (.*)", tables)))
 
     def test_it_goes_on_with_the_run_that_has_not_finished(self):
         (self.folder / "fails").touch()
