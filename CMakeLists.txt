@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(quorate VERSION 0.10.0 LANGUAGES C CXX)
+project(quorate VERSION 0.11.0 LANGUAGES C CXX)
 
 if(POLICY CMP0167)
   cmake_policy(SET CMP0167 NEW)  # Boost's own CMake files: CMake 3.30 deprecates its FindBoost

@@ -1,7 +1,8 @@
 # shellcheck shell=bash
 # Call these from the root of the repository.
 
-releases=(4f02aaf bd97b5e a78556f a51795b d2698b5 db25a7e 4bb2931 5475bd1 b7561b9) # 0.1.0 to 0.9.0
+# 0.1.0 to 0.10.0
+releases=(4f02aaf bd97b5e a78556f a51795b d2698b5 db25a7e 4bb2931 5475bd1 b7561b9 1638aeb)
 # shellcheck disable=SC2034 # for the scripts that source this file
 last_release=${releases[-1]}
 
