@@ -15,6 +15,8 @@ from unittest import mock
 from playbook_cases import Machine, Planned  # it makes the following importable
 
 from quorate import cluster
+from quorate.folder_state import FolderState
+from quorate.upgrade_snapshot import saved_snapshots
 
 RESTORE = {"snapshot": __file__, "bump_revision": "0", "consent": "main"}
 RECORD = ".folder-state.json"
@@ -202,6 +204,19 @@ class Folders(Planned):
         self.deliver()
         plan = self.accepts()
         self.assertEqual((plan["failures"], self.each("action", plan)), ([], ["retire"] * 3 + ["update", "start"]))
+
+    def test_the_records_of_0_10_0_are_read(self):
+        """The fixture has a folder without its keys, and the record that its promoted standby's machine had."""
+        with tarfile.open(Path(__file__).with_name("testdata") / "setup-0.10.0.tar.gz") as archive:
+            archive.extractall(self.folder.parent)
+        self.use(self.folder.parent / "quorate-cluster")
+        record = (self.folder.parent / "folder-state.json").read_text()
+        self.assertEqual(FolderState(self.layout).update(record), "")
+        self.assertEqual(FolderState(self.layout).lacks(record), set())
+        self.layout.record["holders"] = [one for one in self.layout.record["holders"] if one["name"] != "app"]
+        self.assertIn(("revocation", "app", "1"), FolderState(self.layout).lacks(record))
+        with mock.patch("os.path.isfile", return_value=True):
+            self.assertRegex(saved_snapshots(self.layout)["0.10.0"], r"/dr-before-0\.10\.0-.*\.db$")
 
     def test_a_restore_of_0_9_0_can_be_given_up(self):
         self.unpack_0_9_0()

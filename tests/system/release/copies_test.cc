@@ -144,7 +144,7 @@ class ReleasedBackup : public ReleasedCopy {
     const std::string name = "restored" + std::to_string(++restores_);
     if (run(ctl_command("backup restore --output=" + name + ".db --from=" + place(), nullptr)).code != 0)
       return "";
-    return contents(*start(name, {"--restore-from=" + name + ".db"}));
+    return contents(*start(name, {"--restore-from=" + name + ".db", "--bump-revision=0"}));
   }
 
   void back_up_a_round(const Server& source, int64_t base) {
@@ -217,6 +217,10 @@ INSTANTIATE_TEST_SUITE_P(Release_0_8_0, ReleasedBackup, testing::ValuesIn(backup
 INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedStandby, testing::ValuesIn(standbys("0.9.0")),
                          testing::PrintToStringParamName());
 INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedBackup, testing::ValuesIn(backups("0.9.0")),
+                         testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Release_0_10_0, ReleasedStandby, testing::ValuesIn(standbys("0.10.0")),
+                         testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Release_0_10_0, ReleasedBackup, testing::ValuesIn(backups("0.10.0")),
                          testing::PrintToStringParamName());
 
 }  // namespace

@@ -246,7 +246,7 @@ class ReleasedSnapshot : public ReleasedData {};
 
 TEST_P(ReleasedSnapshot, RestoresWhole) {
   ASSERT_NO_FATAL_FAILURE(unpack(GetParam().snapshot(), folder_));
-  ASSERT_NO_FATAL_FAILURE(start(folder_, {"--restore-from=snapshot.db"}));
+  ASSERT_NO_FATAL_FAILURE(start(folder_, {"--restore-from=snapshot.db", "--bump-revision=0"}));
   EXPECT_EQ(without_ids(describe(*servers_[0])), without_ids(read_text(GetParam().responses_file())));
   check_writes_and_restart();
 }
@@ -607,6 +607,24 @@ INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedRootSetup,
                          [](const auto& test) { return test.param.engine; });
 INSTANTIATE_TEST_SUITE_P(Release_0_9_0, ReleasedCopyMarker,
                          testing::Values(Variant{"0.9.0", "mixed", false, 3}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_10_0, ReleasedData,
+                         testing::ValuesIn(variants("0.10.0", {"rocksdb"}, {"mixed"})),
+                         [](const auto& test) { return test.param.name(); });
+INSTANTIATE_TEST_SUITE_P(Release_0_10_0, ReleasedSnapshot, testing::Values(Variant{"0.10.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_10_0, ReleasedCompactionSamples,
+                         testing::Values(Variant{"0.10.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_10_0, ReleasedPartialEntry, testing::Values(Variant{"0.10.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_10_0, ReleasedForceMarker, testing::Values(Variant{"0.10.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_10_0, ReleasedRootSetup,
+                         testing::Values(Variant{"0.10.0", "mixed", true, 3}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_10_0, ReleasedCopyMarker,
+                         testing::Values(Variant{"0.10.0", "mixed", false, 3}),
                          [](const auto& test) { return test.param.engine; });
 INSTANTIATE_TEST_SUITE_P(Releases, ConvertedData,
                          testing::Values(Variant{"0.1.0", "rocksdb", true}, Variant{"0.1.0", "leveldb"},
