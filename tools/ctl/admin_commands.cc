@@ -1,8 +1,10 @@
 // Members, endpoints, maintenance, users and roles.
 #include <functional>
 #include <future>
+#include <set>
 #include <stop_token>
 
+#include "api/ids.h"
 #include "client/internal/reason.h"
 #include "host/config/config_urls.h"
 #include "tools/ctl/context.h"
@@ -262,10 +264,31 @@ int alarm_list(const Arguments& arguments) {
 
 int alarm_disarm(const Arguments& arguments) {
   const Context context(arguments);
+  // Only a list of the CORRUPT alarms has a seal. That goes last, because the new primary seals a source that
+  // has only its fence.
   const auto active = context.call<pb::AlarmResponse>("Maintenance/Alarm", pb::AlarmRequest());
+  const auto is_seal = [](const pb::AlarmMember& alarm) {
+    return alarm.alarm() == pb::CORRUPT && alarm.memberid() == api::kSealId;
+  };
+  pb::AlarmRequest request;
+  request.set_alarm(pb::CORRUPT);
+  const auto corrupt = context.call<pb::AlarmResponse>("Maintenance/Alarm", request);
+  std::vector<pb::AlarmMember> alarms;
+  std::ranges::remove_copy_if(active.alarms(), std::back_inserter(alarms), is_seal);
+  std::ranges::copy_if(corrupt.alarms(), std::back_inserter(alarms), is_seal);
+
+  std::set<uint64_t> members = {0};
+  if (!corrupt.alarms().empty()) {
+    const auto list = context.call<pb::MemberListResponse>("Cluster/MemberList", pb::MemberListRequest());
+    for (const pb::Member& member : list.members()) members.insert(member.id());
+  }
   pb::AlarmResponse disarmed;
-  for (const pb::AlarmMember& alarm : active.alarms()) {
-    pb::AlarmRequest request;
+  std::vector<std::string> fences;
+  for (const pb::AlarmMember& alarm : alarms) {
+    if (!arguments.boolean("fence") && alarm.alarm() == pb::CORRUPT && !members.contains(alarm.memberid())) {
+      fences.push_back(hex(alarm.memberid()));
+      continue;
+    }
     request.set_action(pb::AlarmRequest::DEACTIVATE);
     request.set_memberid(alarm.memberid());
     request.set_alarm(alarm.alarm());
@@ -273,7 +296,12 @@ int alarm_disarm(const Arguments& arguments) {
         context.call<pb::AlarmResponse>("Maintenance/Alarm", request).alarms());
   }
   context.printer().alarms(disarmed);
-  return 0;
+  if (fences.empty()) return 0;
+  throw Failure(kError,
+                "the alarm CORRUPT stays for " + join(fences, " and ") +
+                    ", which is no member: a standby has fenced this cluster, and may be the primary "
+                    "now. If no standby has taken over, or the alarm is that of a removed member, add "
+                    "--fence");
 }
 
 int defrag(const Arguments& arguments) {

@@ -238,7 +238,11 @@ std::vector<Command> cluster_commands() {
 
     {"alarm", "", 0, 0, "List and clear alarms"},
     {"alarm list", "", 0, 0, "Print the active alarms", "", "quoratectl alarm list", {}, alarm_list},
-    {"alarm disarm", "", 0, 0, "Clear all alarms", "", "quoratectl alarm disarm", {}, alarm_disarm},
+    {"alarm disarm", "", 0, 0, "Clear all alarms but a standby's fence",
+     "A CORRUPT alarm for an ID that is no member is a fence. The command leaves it, and exits with 1.",
+     "quoratectl alarm disarm",
+     {{"fence", kBool, "", "Also lift a fence and its seal. If the standby is the primary, both then take writes"}},
+     alarm_disarm},
     lenient({"defrag", "", 0, 0, "Return unused storage of each endpoint to the file system",
      "It waits for as long as the member responds, unless --command-timeout is given.",
      "quoratectl defrag --cluster\nquoratectl defrag --data-dir=/var/lib/quorate",

@@ -68,8 +68,25 @@ function* checkQuorum(cluster: Cluster): Generator<Finding> {
   }
 }
 
+// The ID of the alarm with which a promoted standby seals its source.
+const SEAL_ID = String(0x5ea1ed);
+
+function isSealed(cluster: Cluster): boolean {
+  const alarms = reportsOf(cluster).flatMap((report) => report.alarms);
+  return alarms.some(({ type, member }) => type === "CORRUPT" && member === SEAL_ID);
+}
+
 function* checkAlarms(cluster: Cluster): Generator<Finding> {
   const alarms = reportsOf(cluster).flatMap((report) => report.alarms);
+  if (isSealed(cluster)) {
+    yield error(
+      "alarm",
+      "A standby has replaced and sealed this cluster.",
+      "It refuses writes, linearizable reads and renewals. Move its clients to the new primary, and stop it. Only " +
+        "if no other cluster is the primary, as after a restore, run “quoratectl alarm disarm --fence”.",
+    );
+    return;
+  }
   // A fence is an alarm for a random ID.
   const fence = alarms.find(
     ({ type, member }) => type === "CORRUPT" && member !== "0" && !cluster.members.some(({ id }) => id === member),
@@ -122,7 +139,8 @@ function* checkRaft(cluster: Cluster, member: Member, report: Report): Generator
     const advice = `To give it a vote, run “quoratectl member promote ${formatId(member.id)}”.`;
     yield warning("learner", `${label} is a learner that has caught up.`, advice);
   }
-  if (member.id === cluster.self && report.leader !== undefined && cluster.readError !== undefined) {
+  const hasFailedRead = member.id === cluster.self && report.leader !== undefined && cluster.readError !== undefined;
+  if (hasFailedRead && !isSealed(cluster)) {
     // No name, because `quoratectl console` may have sent the read to another of its endpoints.
     const advice = `Cause: ${cluster.readError}. Run “quoratectl status”, which reads through each member.`;
     yield error("read-failed", "A linearizable read failed.", advice);

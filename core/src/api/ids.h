@@ -21,6 +21,10 @@ MemberId member_id(std::vector<std::string> peer_urls, std::string_view token,
 // Of a cluster: the first 8 bytes of SHA-1 over its initial members' ids, ascending, 8 big-endian bytes each.
 ClusterId cluster_id(std::span<const MemberId> initial_members);
 
+// The member ID of the CORRUPT alarm with which a promoted standby seals its source
+// (docs/adr/0021-standby.md).
+inline constexpr uint64_t kSealId = 0x5ea1ed;
+
 // Lowercase hex without padding, as logs, etcdctl and metrics show ids.
 std::string to_hex(uint64_t id);
 

@@ -134,7 +134,8 @@ void Server::assemble_leases() {
   };
   leases_ = std::make_unique<LeaseKeeper>(
       LeaseKeeper::Parts{*env_.runtime.executor, state_.lessor, *r.member_health, *r.proposals, *r.reads,
-                         *r.apply_queue, state_.auth, state_.standby, status_, *env_.metrics, authorize},
+                         *r.apply_queue, state_.auth, state_.standby, state_.alarms, status_, *env_.metrics,
+                         authorize},
       LeaseCheckpointer::Parts{*r.scheduler, env_.runtime.log, state_.lessor, *r.proposals, status_,
                                env_.options.lease_checkpoint_interval_ns, started_ns_, check_versions});
 }

@@ -28,7 +28,8 @@ class LeaseKeeperTest : public ComponentTest {
 
   LeaseKeeper keeper{
       {executor, data->state.lessor, health, proposals, reads, queue, data->state.auth, data->state.standby,
-       data->status, *data->env.metrics, [this](const AskCall&, ReadBarriers::Done done) { done(denial); }},
+       data->state.alarms, data->status, *data->env.metrics,
+       [this](const AskCall&, ReadBarriers::Done done) { done(denial); }},
       {scheduler, log.get(), data->state.lessor, proposals, data->status, 0, 0, [] { return MaybeError(); }}};
 };
 

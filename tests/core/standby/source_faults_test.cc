@@ -173,6 +173,7 @@ TEST_F(Standby, WriteThatPassedTheFenceIsReported) {
                           .memberID = state().fence(),
                           .alarm = api::AlarmType::kCorrupt};
   ask<api::AlarmResponse>(kSource, MethodId::kMaintenanceAlarm, fence);
+  set_alarm(kSource, api::kSealId, false);
   ASSERT_NE(put(kSource, "k1"), 0) << error;
   fence.action = api::AlarmRequest::AlarmAction::kActivate;
   ask<api::AlarmResponse>(kSource, MethodId::kMaintenanceAlarm, fence);

@@ -125,9 +125,16 @@ TEST_F(SingleSource, AFenceIsNamedEverywhereAndItsLossIsNoticed) {
   EXPECT_EQ(http_status(second, "/readyz"), "503");
   EXPECT_HAS(ctl(second, "get k"), "another standby was promoted");
   EXPECT_HAS(ctl(second, "alarm list"), "CORRUPT");
-  EXPECT_HAS(ctl(source_, "status -w json"), "Do not disarm");
+  const bool is_ours = source_.kind().ours;
+  EXPECT_HAS(ctl(source_, "status -w json"), is_ours ? "replaced and sealed" : "Do not disarm");
+  EXPECT_EQ(has(ctl(source_, "get k"), "use the new primary"), is_ours);
+  EXPECT_HAS(ctl(source_, "snapshot save " + seed_), "0 Snapshot saved");
   EXPECT_HAS(ctl(standby_, "status"), "Nothing needs attention");
-  ctl(source_, "alarm disarm");
+  const std::string refusal = ctl(source_, "alarm disarm");
+  EXPECT_TRUE(refusal.starts_with("1 ") && has(refusal, "--fence")) << refusal;
+  EXPECT_HAS(ctl(source_, "put k stale"), "corrupt cluster");
+  EXPECT_HAS(ctl(source_, "alarm disarm --fence"), "0 memberID");
+  EXPECT_EQ(ctl(source_, "put k v"), "0 OK\n");
   EXPECT_TRUE(soon_prints(standby_, "status -w json", "two clusters accept writes"));
   EXPECT_HAS(ctl(standby_, "standby status"), "The source is not fenced");
 }

@@ -179,6 +179,27 @@ class Errors(TlsTest):
         self.meets("etcdserver: mvcc: database space exceeded", "put a", "x" * 60_000)
         self.tells("The alarm NOSPACE is active")
 
+    @covers("A fenced or sealed cluster")
+    def test_a_replaced_source(self):
+        url = self.start_plain(1)[0].urls["client"]
+
+        def activate(member, alarm):
+            request = f'{{"action": "ACTIVATE", "memberID": {member}, "alarm": "{alarm}"}}'
+            self.repeat_until(alarm, ["curl", "-s", "--noproxy", "*", "-d", request, f"{url}/v3/maintenance/alarm"])
+
+        activate(77, "CORRUPT")
+        activate(1, "NOSPACE")
+        self.meets("etcdserver: corrupt cluster", "put k v")
+        self.repeat_until("add --fence", [f"{BUILD}/bin/quoratectl", "alarm", "disarm"])
+        self.assertEqual(self.ctl("alarm list").split(), ["memberID:77", "alarm:CORRUPT"])
+        self.tells("A standby has fenced this cluster")
+        activate(0x5ea1ed, "CORRUPT")
+        self.repeat_until("memberID:77", [ETCDCTL, "alarm", "disarm"])
+        self.meets("etcdserver: this cluster is sealed, because its standby has replaced it", f"{BRIEF} get k")
+        self.tells("A standby has replaced and sealed this cluster")
+        self.ctl("alarm disarm --fence")
+        self.ctl("put k v")
+
     @covers("Too many requests")
     def test_limits(self):
         self.start_plain(1, limits='[[limit]]\naddress = "127.0.0.1"\nwrites = 0\n')

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <map>
 
+#include "api/ids.h"
 #include "tools/ctl/status/tls_findings.h"
 #include "tools/ctl/text.h"
 
@@ -141,7 +142,14 @@ class Inspection {
                to_string(voters - 1) + ". Add or remove one.");
   }
 
+  bool is_sealed() const { return alarms_of(cluster_).contains({api::kSealId, "CORRUPT"}); }
+
   void check_alarms() {
+    if (is_sealed())
+      return error("alarm", 0,
+                   "A standby has replaced and sealed this cluster, which refuses writes, linearizable reads "
+                   "and renewals. Move its clients to the new primary, and stop it. Only if no other cluster "
+                   "is the primary, as after a restore, run \"quoratectl alarm disarm --fence\".");
     std::map<std::string, std::vector<std::string>> raised_by;
     for (const Alarm& alarm : alarms_of(cluster_)) {
       const auto member = std::ranges::find(cluster_.members, alarm.member, &Member::id);
@@ -207,7 +215,7 @@ class Inspection {
            label + " is a learner that has caught up. To give it a vote, run \"quoratectl member promote " +
                hex(member.id) + "\".");
     }
-    if (report.has_leader && !report.read_error.empty())
+    if (report.has_leader && !report.read_error.empty() && !is_sealed())
       error(
           "read-failed", member.id,
           "A linearizable read through " + label + " failed: " + printable(report.read_error) +

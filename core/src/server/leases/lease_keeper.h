@@ -17,6 +17,7 @@
 #include "server/leases/lease_checkpointer.h"
 #include "server/member/member_status.h"
 #include "server/replication/pipeline/apply_queue.h"
+#include "server/state/alarms.h"
 #include "server/state/standby_state.h"
 
 namespace quorate::server {
@@ -34,6 +35,7 @@ class LeaseKeeper {
     const ApplyQueue& apply_queue;
     const auth::AuthStore& auth;
     const StandbyState& standby;
+    const Alarms& alarms;
     const MemberStatus& status;
     telemetry::NodeMetrics& metrics;
     // Checks the caller of a renewal. It may complete before it returns.

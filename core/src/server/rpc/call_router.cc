@@ -5,6 +5,7 @@
 #include "server/replication/pipeline/read_barriers.h"
 #include "server/rpc/relay.h"
 #include "server/rpc/service_context.h"
+#include "server/state/alarms.h"
 
 namespace quorate::server {
 
@@ -28,6 +29,10 @@ Route CallRouter::route(const Call& call, Need need, int64_t revision) const {
   return chosen;
 }
 
+bool CallRouter::is_sealed_against(Need need) const {
+  return need == Need::kKeyRead && parts_.alarms.is_sealed();
+}
+
 void CallRouter::follow(Route route, plugin::Ref<UnaryCall> call, Need need, Work here) {
   if (route == Route::kSource) {
     return upstream_->forward(call, [this, call, need, here = std::move(here)]() mutable {
@@ -36,15 +41,17 @@ void CallRouter::follow(Route route, plugin::Ref<UnaryCall> call, Need need, Wor
   }
   if (route == Route::kLeader) return relay(std::move(call));
   if (route != Route::kRefused && need != Need::kSerializableRead) parts_.on_linearizable_read(*call);
-  wait(route, [this, call = std::move(call), here = std::move(here)](const ProxyableResult& result) mutable {
-    if (call->ended()) return;
-    if (result.is_for_leader) return relay(std::move(call));
-    if (result.error) return call->finish(*result.error);
-    parts_.authorizer.check_after_wait(*call, call->message(),
-                                       [call, here = std::move(here)](const MaybeError& denial) mutable {
-                                         denial ? call->finish(*denial) : here(*call);
-                                       });
-  });
+  wait(route,
+       [this, need, call = std::move(call), here = std::move(here)](const ProxyableResult& result) mutable {
+         if (call->ended()) return;
+         if (result.is_for_leader) return relay(std::move(call));
+         if (result.error) return call->finish(*result.error);
+         if (is_sealed_against(need)) return call->finish(cluster_is_sealed());
+         parts_.authorizer.check_after_wait(*call, call->message(),
+                                            [call, here = std::move(here)](const MaybeError& denial) mutable {
+                                              denial ? call->finish(*denial) : here(*call);
+                                            });
+       });
 }
 
 void CallRouter::wait(Route route, ProxyableDone done) {
@@ -78,7 +85,10 @@ void CallRouter::on_leader(plugin::Ref<UnaryCall> call, uint64_t timeout_ns, Wor
 }
 
 void CallRouter::wait_to_read(const Call& call, Need need, int64_t revision, ProxyableDone done) {
-  wait(route(call, need, revision), std::move(done));
+  wait(route(call, need, revision),
+       [this, need, done = std::move(done)](const ProxyableResult& result) mutable {
+         done(!result.error && is_sealed_against(need) ? ProxyableResult{cluster_is_sealed()} : result);
+       });
 }
 
 void CallRouter::renew_at_source(int64_t lease, Upstream::Renewed done) {

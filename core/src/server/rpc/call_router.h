@@ -20,6 +20,7 @@ class RaftCore;
 
 namespace quorate::server {
 
+class Alarms;
 class Authorizer;
 class MemberHealth;
 class Membership;
@@ -53,6 +54,7 @@ class CallRouter {
     const Late<raft::RaftCore>& raft;
     const Membership& membership;
     const StandbyState& standby;
+    const Alarms& alarms;
     LocalReads& local_reads;
     Authorizer& authorizer;
     std::function<void(UnaryCall&)> on_linearizable_read;  // before it waits
@@ -94,6 +96,8 @@ class CallRouter {
 
  private:
   route_rules::Facts facts() const;
+  // To be asked after the read barrier, which may have applied the seal.
+  bool is_sealed_against(Need need) const;
   void follow(Route route, plugin::Ref<UnaryCall> call, Need need, Work here);
   void wait(Route route, ProxyableDone done);
 

@@ -9,6 +9,18 @@
 namespace quorate::server {
 
 namespace kv {
+namespace {
+
+// The counts with which a standby probes its source (standby/queries.cc). A sealed source must answer them,
+// or a second standby would take it for lost, and let itself be forced.
+bool is_standby_probe(const api::TxnRequest& txn) {
+  if (!txn.compare.empty() || txn.success.size() != 1) return false;
+  const api::RangeRequest* range = txn.success[0].request_range;
+  return range != nullptr && range->count_only && range->key == std::string_view("\0", 1) &&
+         (range->range_end.empty() || range->revision > 0);
+}
+
+}  // namespace
 
 void range(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
@@ -44,7 +56,8 @@ void txn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   if (!decode_txn(*call, arena, &request)) return;
   if (auto error = check_txn(*call, request)) return call->finish(api::rpc_error(*error));
   if (is_read_only(request)) {
-    const Need need = is_serializable(request) ? Need::kSerializableRead : Need::kKeyRead;
+    Need need = is_serializable(request) ? Need::kSerializableRead : Need::kKeyRead;
+    if (context.alarms().is_sealed() && is_standby_probe(request)) need = Need::kOtherRead;
     return context.router().serve(std::move(call), need, ReadTxn::serve);
   }
   context.writes().submit(std::move(call), request, /*restart=*/txn, respond_txn);

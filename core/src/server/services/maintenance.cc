@@ -16,7 +16,8 @@ std::string_view name_of(api::AlarmType type) {
 
 // As etcd prints an alarm in Status: protobuf's text form.
 std::string describe(const Alarms::Alarm& alarm) {
-  return "memberID:" + std::to_string(alarm.member) + " alarm:" + std::string(name_of(alarm.type)) + " ";
+  return "memberID:" + std::to_string(alarm.member) + " alarm:" + std::string(name_of(alarm.type)) +
+         (alarm == Alarms::kSeal ? " (sealed: a standby has replaced this cluster)" : " ");
 }
 
 // Those of the cluster; and that this member's state is not to be trusted, which concerns nobody else.
@@ -24,6 +25,14 @@ std::vector<Alarms::Alarm> own_alarms(ServiceContext& context) {
   std::vector<Alarms::Alarm> alarms = context.alarms().get(api::AlarmType::kNone);
   const Alarms::Alarm corrupt{context.membership().self, api::AlarmType::kCorrupt};
   if (!context.admin().state_is_good() && !context.alarms().has(corrupt)) alarms.push_back(corrupt);
+  return alarms;
+}
+
+// A list of all alarms leaves the seal out, so that `etcdctl alarm disarm` cannot lift it.
+std::vector<Alarms::Alarm> listed(std::vector<Alarms::Alarm> alarms, api::AlarmType type) {
+  std::erase_if(alarms, [type](const Alarms::Alarm& alarm) {
+    return type == api::AlarmType::kNone ? alarm == Alarms::kSeal : alarm.type != type;
+  });
   return alarms;
 }
 
@@ -55,18 +64,17 @@ void alarm(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   const bool lists = request.action == api::AlarmRequest::AlarmAction::kGet;
   if (!context.admin().state_is_good()) {
     if (!lists) return call->finish(member_is_repairing());
-    return answer_alarms(context, *call, context.store().revision(), own_alarms(context));
+    return answer_alarms(context, *call, context.store().revision(),
+                         listed(own_alarms(context), request.alarm));
   }
   // Needs no entry in the log, for which a full disk has no room.
   if (lists) {
-    return context.router().serve(std::move(call), Need::kOtherRead,
-                                  [&context, type = request.alarm](UnaryCall& c) {
-                                    std::vector<Alarms::Alarm> alarms = context.alarms().get(type);
-                                    for (const Alarms::Alarm& alarm : context.standby().source_alarms())
-                                      if (type == api::AlarmType::kNone || type == alarm.type)
-                                        alarms.push_back(alarm);
-                                    answer_alarms(context, c, context.store().revision(), alarms);
-                                  });
+    return context.router().serve(
+        std::move(call), Need::kOtherRead, [&context, type = request.alarm](UnaryCall& c) {
+          std::vector<Alarms::Alarm> alarms = context.alarms().get(type);
+          std::ranges::copy(context.standby().source_alarms(), std::back_inserter(alarms));
+          answer_alarms(context, c, context.store().revision(), listed(std::move(alarms), type));
+        });
   }
   if (std::ranges::count(context.standby().source_alarms(), Alarms::Alarm{request.memberID, request.alarm}) !=
       0)

@@ -128,7 +128,7 @@ void look_up_leases(SourceClient& source, std::vector<int64_t> ids,
 
 void list_fences(SourceClient& source, SourceClient::Done<std::vector<uint64_t>> done) {
   source.call<api::AlarmResponse>(
-      MethodId::kMaintenanceAlarm, api::AlarmRequest(),
+      MethodId::kMaintenanceAlarm, api::AlarmRequest{.alarm = api::AlarmType::kCorrupt},
       [done = std::move(done)](const api::RpcError& error, const api::AlarmResponse& response) mutable {
         std::vector<uint64_t> fences;
         for (const api::AlarmMember& alarm : response.alarms) {

@@ -34,7 +34,7 @@ void find_oldest_revision(SourceClient& source, int64_t low, int64_t high, Sourc
 void look_up_leases(SourceClient& source, std::vector<int64_t> ids,
                     SourceClient::Done<std::vector<backup::LeaseGrant>> done);
 
-// The member ids of the CORRUPT alarms.
+// The member ids of the CORRUPT alarms, a seal among them.
 void list_fences(SourceClient& source, SourceClient::Done<std::vector<uint64_t>> done);
 void set_fence(SourceClient& source, uint64_t fence, bool is_raised,
                UniqueFunction<void(const api::RpcError&)> done);

@@ -206,6 +206,7 @@ void SourceClient::check_role() {
       MethodId::kStandbyStatus, api::StandbyStatusRequest(),
       [this](const api::RpcError& error, const api::StandbyResponse& status) {
         if (error.grpc_code == api::GrpcCode::kUnavailable) return disconnect(error.text);
+        is_quorate_ = error.ok();
         if (status.role != "following" && status.role != "fencing" && status.role != "broken")
           return check_server();
         foreign_urls_.erase(options_.urls[url_]);

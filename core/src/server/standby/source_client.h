@@ -100,6 +100,8 @@ class SourceClient {
   // Fails the calls that have not been sent, and connects no more. The others go on.
   void close();
 
+  // Whether the last server was Quorate. REQUIRES: skips_standbys, which makes the handshake ask.
+  bool is_quorate() const { return is_quorate_; }
   uint64_t cluster() const { return cluster_; }
   uint64_t member() const { return member_; }  // of the last connection that served
   // Goes on to the next URL, whose cluster must be `cluster`, or with 0 any. Does not run on_disconnect.
@@ -157,6 +159,7 @@ class SourceClient {
   uint64_t connection_number_ = 0;
   size_t url_ = 0, failures_ = 0;  // in a row
   bool is_ready_ = false, was_ready_ = false, is_pausing_ = false, is_closed_ = false;
+  bool is_quorate_ = false;
   uint64_t refused_ns_ = 0, handshake_refused_ns_ = 0;
   std::string password_ = options_.password, refusal_;
   std::string token_;

@@ -27,6 +27,7 @@ void SourceView::read(SourceClient& source, SourceClient::Done<int64_t> done) {
   read_state(source, [this, before = state(), applied = state_.store().revision(), done = std::move(done)](
                          const api::RpcError& error, const SourceState& found) mutable {
     is_reachable_ = error.ok();
+    awaits_seal_ = false;
     has_later_writes_ = before.role == StandbyRole::kPrimary && !before.forced && error.ok() &&
                         found.revision > before.promoted_revision;
     // A source that was wiped says nothing about the fence that it had.
@@ -41,6 +42,7 @@ void SourceView::note(const StandbyState& before, const std::vector<Alarms::Alar
   foreign_fence_.reset();
   bool has_own_fence = false;
   for (const Alarms::Alarm& alarm : alarms) {
+    if (alarm == Alarms::kSeal) continue;
     // This member may not have applied the attempt yet.
     const bool is_own = alarm.member - before.fence_base <= UINT32_MAX;
     if (alarm.type == api::AlarmType::kNoSpace)
@@ -49,6 +51,14 @@ void SourceView::note(const StandbyState& before, const std::vector<Alarms::Alar
       has_own_fence = true;
     else
       foreign_fence_ = alarm.member;
+  }
+  const bool is_primary = before.role == StandbyRole::kPrimary;
+  const auto has = [&alarms](const Alarms::Alarm& alarm) { return std::ranges::count(alarms, alarm) != 0; };
+  awaits_seal_ = is_primary && !has(Alarms::kSeal) && has({before.fence(), api::AlarmType::kCorrupt});
+  // `etcdctl alarm disarm` lifts the fence that says whose seal it is. The seal then stands for it.
+  if (has(Alarms::kSeal) && !has_own_fence && !foreign_fence_) {
+    has_own_fence = is_primary;
+    if (!is_primary) foreign_fence_ = api::kSealId;
   }
   if (before.role != StandbyRole::kFencing) lifted_attempts_ = has_own_fence ? 0 : before.attempts;
   if (before.source_fenced) was_unfenced_ = !has_own_fence && !foreign_fence_;
@@ -79,16 +89,40 @@ void SourceView::save() {
       }));
 }
 
+bool SourceView::can_look() const {
+  return !state().follows() && state().attempts != 0 && state().source_cluster != 0 &&
+         env_.can_reach_source();
+}
+
 void SourceView::tick() {
-  if (state().follows() || state().attempts == 0 || state().source_cluster == 0 || !env_.can_reach_source() ||
-      env_.now_ns() < next_read_ns_)
-    return;
+  if (!can_look() || env_.now_ns() < next_read_ns_) return;
   if (!source_)
     source_ = std::make_unique<SourceClient>(env_.runtime.executor, env_.host.source, env_.options.standby,
                                              state().source_cluster);
   source_->skips_standbys = true;  // the old site may have been seeded from this cluster
   next_read_ns_ = UINT64_MAX;
-  read(*source_, [this](const api::RpcError&, int64_t) { next_read_ns_ = env_.now_ns() + kSecond; });
+  read(*source_, [this](const api::RpcError&, int64_t) {
+    // If this cluster has been fenced in turn, its old source may be the new primary.
+    if (!awaits_seal_ || !source_->is_quorate() || state_.alarms.active(api::AlarmType::kCorrupt))
+      return on_looked();
+    set_fence(*source_, api::kSealId, true, [this](const api::RpcError& error) {
+      if (error.ok())
+        log_info(env_.runtime.log, "sealed the old source; it refuses linearizable reads and renewals");
+      on_looked();
+    });
+  });
+}
+
+void SourceView::on_looked() {
+  next_read_ns_ = env_.now_ns() + kSecond;
+  for (Task& done : std::exchange(seal_waiters_, {})) done();
+}
+
+void SourceView::seal(Task done) {
+  if (state().role != StandbyRole::kPrimary || !can_look()) return done();
+  seal_waiters_.push_back(std::move(done));
+  if (next_read_ns_ != UINT64_MAX) next_read_ns_ = 0;
+  tick();
 }
 
 std::vector<Alarms::Alarm> SourceView::alarms() const {
@@ -106,7 +140,7 @@ std::string SourceView::leftover_fence() const {
          "standby lifts it once it reaches the source. "
          "To do it yourself, check that `standby status` does not show the role primary and that `alarm "
          "list` on the source shows only memberID:" +
-         std::to_string(state().fence()) + ", and run `alarm disarm` there";
+         std::to_string(state().fence()) + ", and run `quoratectl alarm disarm --fence` there";
 }
 
 std::vector<std::string> SourceView::problems() const {

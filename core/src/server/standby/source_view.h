@@ -1,5 +1,6 @@
 // What one member last saw of the source's alarms. What guards against two primaries is also kept in a file,
-// since the source may be gone by the next start.
+// since the source may be gone by the next start. After a promotion it seals a source that it finds with the
+// promotion's fence, so that clients who are still there get no stale keys.
 //
 // [loop]
 #pragma once
@@ -25,6 +26,9 @@ class SourceView {
   void read(SourceClient& source, SourceClient::Done<int64_t> done);
   // To be called periodically. Keeps looking once the standby no longer follows.
   void tick();
+  // Looks now if the cluster is a primary. `done` runs after one attempt to seal the source, or before this
+  // returns if there is nothing to look at. It does not run after this is destroyed.
+  void seal(Task done);
 
   uint64_t seen_unix_s() const { return seen_unix_s_; }  // 0: not since the start
   // Those that concern a standby's clients: NOSPACE, and CORRUPT unless it is its own fence.
@@ -42,6 +46,8 @@ class SourceView {
   // `before`: the state when the read began.
   void note(const StandbyState& before, const std::vector<Alarms::Alarm>& alarms);
   void save();
+  bool can_look() const;
+  void on_looked();
 
   const MemberEnv& env_;
   const ReplicatedState& state_;
@@ -54,6 +60,8 @@ class SourceView {
   uint64_t lifted_attempts_ = 0;  // none of them had a fence
   uint64_t seen_unix_s_ = 0, next_read_ns_ = 0;
   bool is_reachable_ = false, has_later_writes_ = false, is_saving_ = false;
+  bool awaits_seal_ = false;  // the source was last seen with the promotion's fence, and without a seal
+  std::vector<Task> seal_waiters_;
   std::unique_ptr<SourceClient> source_;
 };
 

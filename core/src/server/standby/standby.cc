@@ -199,7 +199,14 @@ void Standby::check(Checked done) {
 
 void Standby::promote(const api::StandbyPromoteRequest& request, AskConsent ask_consent, Checked done) {
   if (!running_ || !running_->leader) return done(why_no_leader());
-  running_->leader->promote(request, std::move(ask_consent), std::move(done));
+  // The source of a forced promotion is lost, and is sealed when it returns.
+  if (request.force) return running_->leader->promote(request, std::move(ask_consent), std::move(done));
+  running_->leader->promote(
+      request, std::move(ask_consent), [this, done = std::move(done)](standby::Blockers blockers) mutable {
+        running_->view.seal([done = std::move(done), blockers = std::move(blockers)]() mutable {
+          done(std::move(blockers));
+        });
+      });
 }
 
 void Standby::write_metrics(telemetry::MetricsWriter* out) const {

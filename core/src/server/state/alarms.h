@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "api/errors.h"
+#include "api/ids.h"
 #include "api/messages.h"
 
 namespace quorate::server {
@@ -16,6 +18,9 @@ class Alarms {
     api::AlarmType type = api::AlarmType::kNone;
     friend auto operator<=>(const Alarm&, const Alarm&) = default;
   };
+  // A standby has replaced this cluster. To the applier, this is a CORRUPT alarm like any other.
+  static const Alarm kSeal;
+
   // Whether the set changed.
   bool activate(const Alarm& alarm) { return set_.insert(alarm).second; }
   bool deactivate(const Alarm& alarm) { return set_.erase(alarm) != 0; }
@@ -30,9 +35,18 @@ class Alarms {
   bool active(api::AlarmType type) const { return !get(type).empty(); }
   void clear() { set_.clear(); }
   bool has(const Alarm& alarm) const { return set_.contains(alarm); }
+  bool is_sealed() const { return has(kSeal); }
 
  private:
   std::set<Alarm> set_;
 };
+
+inline constexpr Alarms::Alarm Alarms::kSeal{api::kSealId, api::AlarmType::kCorrupt};
+
+// The error for linearizable reads of keys and for renewals. Clients retry it at their other endpoints.
+inline api::RpcError cluster_is_sealed() {
+  return {api::GrpcCode::kUnavailable,
+          "etcdserver: this cluster is sealed, because its standby has replaced it; use the new primary"};
+}
 
 }  // namespace quorate::server
