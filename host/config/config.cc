@@ -183,6 +183,8 @@ Status read_cluster(Config* config) {
   if (Status s = one_of(values, "initial-cluster-state", {"new", "existing"}); !s.ok()) return s;
   node.join_existing = values.text("initial-cluster-state") == "existing";
   node.force_new_cluster = values.boolean("force-new-cluster");
+  node.force_bump = values.number("bump-revision");
+  node.found_with_majority = values.boolean("found-with-majority");
   node.strict_reconfig = values.boolean("strict-reconfig-check");
   node.snapshot_bytes_per_second = values.number("snapshot-bytes-per-second");
   // At a lower rate the pauses between chunks would look like a member that has stopped.

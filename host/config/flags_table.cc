@@ -288,13 +288,20 @@ const std::vector<FlagRow> kFlags = {
      "Rehearse the start without changing anything, print the effective values and exit.", "", ""},
     {kQuorate, "enable-console", kBool, "false", kHonoured,
      "Serve the web console at /console/ on the client URLs."},
+    {kQuorate, "found-with-majority", kBool, "false", kHonoured,
+     "Let an empty cluster elect its first leader while some of its founders are missing. If one of those "
+     "has "
+     "data, that data is overwritten.",
+     "", ""},
     {kQuorate, "restore-from", kText, "", kHonoured,
      "Make a new data directory from this snapshot, etcd database or directory that holds one, then serve.",
      "", ""},
-    {kQuorate, "bump-revision", kUnsigned, "0", kHonoured,
-     "With --restore-from: add this to the revision. Requires --mark-compacted.", "", ""},
+    {kQuorate, "bump-revision", kUnsigned, "1000000000", kHonoured,
+     "What --restore-from, and --force-new-cluster after a lost majority, add to the revision. The history "
+     "before it is compacted, unless this is 0. A standby is never bumped.",
+     "", ""},
     {kQuorate, "mark-compacted", kBool, "false", kHonoured,
-     "With --bump-revision: mark the new revision as compacted.", "", ""},
+     "A restore requires it if --bump-revision is given and is not 0, as etcdutl does.", "", ""},
     {kQuorate, "skip-hash-check", kBool, "false", kHonoured,
      "With --restore-from: accept a wrong or missing SHA-256.", "", ""},
     {kQuorate, "standby-of", kText, "", kHonoured,

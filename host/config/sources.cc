@@ -11,9 +11,10 @@ using plugin::Status;
 
 // etcd ignores every flag beside the file. These have no YAML key, or are protections.
 bool counts_beside_file(std::string_view flag) {
-  constexpr std::string_view kCounting[] = {
-      "config-file",     "plugins",   "check-config",    "restore-from",  "bump-revision", "mark-compacted",
-      "skip-hash-check", "audit-log", "client-crl-file", "peer-crl-file", "limits-file"};
+  constexpr std::string_view kCounting[] = {"config-file",     "plugins",       "check-config",
+                                            "restore-from",    "bump-revision", "mark-compacted",
+                                            "skip-hash-check", "audit-log",     "client-crl-file",
+                                            "peer-crl-file",   "limits-file",   "found-with-majority"};
   return flag.starts_with("standby-") || std::ranges::count(kCounting, flag) != 0;
 }
 

@@ -19,6 +19,9 @@ inline constexpr int64_t kDefaultQuotaBytes = int64_t{2} << 30;
 // With a larger quota, or none, a member keeps index records by default.
 inline constexpr int64_t kIndexRecordsQuotaBytes = int64_t{8} << 30;
 
+// What a restore, and a forced member that has lost a majority, add to the revision unless a number is given.
+inline constexpr uint64_t kDefaultRevisionBump = 1'000'000'000;
+
 enum class CompactionMode : uint32_t { kPeriodic = 0, kRevision = 1 };
 
 // How a member of a standby reaches its source.
@@ -43,6 +46,10 @@ struct NodeOptions {
   // Goes on alone with the data that is there, as a cluster of this member only. etcd's last resort after a
   // majority is lost for good.
   bool force_new_cluster = false;
+  // What force_new_cluster adds to the revision if it drops a majority of the voters.
+  uint64_t force_bump = kDefaultRevisionBump;
+  // An empty cluster elects its first leader without waiting for all of its founders.
+  bool found_with_majority = false;
   bool strict_reconfig = true;  // membership changes that could cost the quorum are refused
   uint32_t max_learners = 1;
   uint32_t leader_priority = 5;  // 0 to 9; a healthy voter with a higher one is preferred

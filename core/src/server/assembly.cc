@@ -92,6 +92,7 @@ void Server::assemble_cluster() {
                        .leader = *r.leader_client,
                        .election_ns = env_.options.election_ms * 1'000'000,
                        .log_is_copy = r.stamp->is_copy(),
+                       .found_with_majority = env_.options.found_with_majority,
                        .store_note = std::bind_front(&PeerService::store_note, &peer_service_)},
       storage_.metadata.config);
   r.removal = std::make_unique<RemovalDetector>(

@@ -91,6 +91,7 @@ TEST_F(RootSetup, AnExistingClusterStaysOpenAndLogsIt) {
 }
 
 TEST_F(RootSetup, ALateFounderDoesNotChangeAClusterWithData) {
+  for (const size_t i : {0, 1}) rig.member(i).options.found_with_majority = true;
   for (const size_t i : {0, 1}) ASSERT_TRUE(rig.start(i).ok());
   ASSERT_TRUE(rig.run_until_ready());
   ASSERT_EQ(put("", "key"), "");
@@ -105,6 +106,7 @@ TEST_F(RootSetup, ALateFounderDoesNotChangeAClusterWithData) {
 
 TEST_F(RootSetup, ALateFounderDoesNotUndoAuthDisable) {
   give_password_to_all();
+  for (const size_t i : {0, 1}) rig.member(i).options.found_with_majority = true;
   for (const size_t i : {0, 1}) ASSERT_TRUE(rig.start(i).ok());
   ASSERT_TRUE(rig.run_until_ready());
   ASSERT_EQ(as(login("root"), Id::kAuthDisable, api::AuthDisableRequest()), "");

@@ -1,4 +1,4 @@
-// Founders that were started with --initial-cluster-state=existing.
+// Founders that start late, have lost their disks, or were started with --initial-cluster-state=existing.
 #include "core/cluster/rig_test.h"
 
 namespace quorate::test::founders {
@@ -22,6 +22,15 @@ class Founders : public RigTest {
     if (rig.member(i).running()) rig.kill(i);
     rig.member(i).options.join_existing = false;
     ASSERT_TRUE(rig.start(i).ok());
+  }
+  void wipe_and_start(size_t i) {
+    if (rig.member(i).running()) rig.kill(i);
+    rig.set_disk(i, plugin::make<FaultFiles>());
+    rig.member(i).options.found_with_majority = false;
+    ASSERT_TRUE(rig.start(i).ok());
+  }
+  bool elects_within(uint64_t ns) {
+    return runs_until([&] { return rig.leader() != rig.size(); }, ns);
   }
   bool has_founded(size_t i) { return !server(i).storage().raft->config().voters.empty(); }
 };
@@ -87,6 +96,55 @@ TEST_F(Founders, DoNotFoundAClusterAgainThatHasServed) {
   ASSERT_FALSE(has_founded(one)) << "it has no snapshot yet";
   restart_as_new(one);
   EXPECT_FALSE(has_founded(one));
+}
+
+TEST_F(Founders, WaitForTheLastOneAndNameIt) {
+  for (const size_t i : {0, 1}) ASSERT_TRUE(rig.start(i).ok());
+  EXPECT_FALSE(elects_within(60 * kSecond));
+  EXPECT_EQ(times_logged("n2=" + rig.member(2).peer_url), 2u) << rig.logs();
+  EXPECT_EQ(get(0, "key", true), "");
+  EXPECT_NE(last_code, api::GrpcCode::kOk) << "it has served an empty store";
+  ASSERT_TRUE(rig.start(2).ok());
+  EXPECT_TRUE(rig.run_until_ready(5 * kSecond)) << rig.logs();
+}
+
+TEST_F(Founders, GoOnWithoutOneThatHasAnsweredAndDied) {
+  rig.start_all();
+  const auto has_heard_all = [&](size_t i) {
+    const server::Replication& parts = server(i).replication();
+    return parts.cluster->connected_voters(UINT64_MAX) == 3 && parts.vote_guard->missing_founders().empty();
+  };
+  ASSERT_TRUE(runs_until([&] { return has_heard_all(0) && has_heard_all(1); }));
+  ASSERT_EQ(rig.leader(), rig.size());
+  rig.kill(2);
+  EXPECT_TRUE(rig.run_until_ready()) << rig.logs();
+}
+
+TEST_F(Founders, ThatHaveLostTheirDisksFoundNoSecondCluster) {
+  start_all();
+  ASSERT_TRUE(put(0, "key", "value"));
+  rig.kill(0);
+  for (const size_t i : {1, 2}) rig.kill(i);
+  for (const size_t i : {1, 2}) wipe_and_start(i);
+  EXPECT_FALSE(elects_within(60 * kSecond));
+  EXPECT_EQ(times_logged("n0=" + rig.member(0).peer_url), 2u) << rig.logs();
+}
+
+TEST_F(Founders, OneWipedAndOneThatNeverStartedKeepTheSurvivorsKey) {
+  for (const size_t i : {0, 1}) {
+    rig.member(i).options.found_with_majority = true;
+    ASSERT_TRUE(rig.start(i).ok());
+  }
+  ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
+  ASSERT_TRUE(put(0, "key", "acknowledged"));
+  rig.kill(0);
+  for (const size_t i : {1, 2}) wipe_and_start(i);
+  EXPECT_FALSE(elects_within(20 * kSecond));
+  EXPECT_FALSE(put(2, "key", "overwritten"));
+  rig.kill(1);
+  ASSERT_TRUE(rig.start(0).ok());
+  ASSERT_TRUE(rig.run_until_ready(30 * kSecond)) << rig.logs();
+  for (const size_t i : {0, 2}) EXPECT_EQ(get(i, "key"), "acknowledged");
 }
 
 }  // namespace

@@ -8,7 +8,7 @@ class VoteGuardTest : public ComponentTest {
  protected:
   void restart(bool is_copy = false) {
     guard.emplace(VoteGuard::Parts{executor.clock(), log.get(), raft, data->state.membership, leader, kSec,
-                                   is_copy, [this](const std::string& text) { note = text; }},
+                                   is_copy, false, [this](const std::string& text) { note = text; }},
                   note);
     guard->start();
   }

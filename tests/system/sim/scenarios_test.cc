@@ -2,6 +2,7 @@
 // path. At the end every remaining member has each acknowledged write exactly once, at its revision.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 
@@ -71,6 +72,50 @@ class Scenario {
     }
   }
 
+  // All founders but one lose their disks while that one is away. The follower may instead have been cut off
+  // since before the first election, and so remember every log as empty.
+  void wipe_founders() {
+    const bool has_stale_founder = dice_.chance(500'000);
+    if (has_stale_founder) {
+      ASSERT_NO_FATAL_FAILURE(found_again_without_follower());
+    }
+    start_writers(4, 100, 100 * kMs);
+    stop_writers();
+    ASSERT_FALSE(acknowledged_.empty());
+    const size_t survivor = has_stale_founder || dice_.chance(500'000) ? leader_ : follower_;
+    std::vector<size_t> others;
+    for (size_t i = 0; i < rig_.size(); ++i) {
+      if (i != survivor) others.push_back(i);
+      if (i != survivor && !absent_.contains(i)) rig_.kill(i);
+    }
+    rig_.net.unblock_all();
+    // The entries that waited on this link must not reach the empty follower.
+    if (has_stale_founder) rig_.net.block(rig_.member(survivor).name, rig_.member(follower_).name);
+    const uint64_t absence = dice_.below(3);
+    if (absence == 0) rig_.kill(survivor);
+    if (absence == 1) rig_.member(survivor).machine->pause();
+    if (absence == 2) isolate(survivor);
+    for (const size_t i : others) {
+      if (!rig_.member(i).running()) wipe_and_start(i);
+      rig_.time.run_for(dice_.below(kSecond));
+    }
+    absent_.clear();
+    const auto is_founded_again = [&] {
+      return std::ranges::any_of(others, [&](size_t i) { return replica(i).storage().raft->is_leader(); });
+    };
+    ASSERT_FALSE(rig_.time.run_until(is_founded_again, dice_.between(3, 20) * kSecond));
+
+    // The cure of the manual.
+    if (absence == 1) rig_.member(survivor).machine->resume();
+    for (size_t i = 0; i < rig_.size(); ++i) {
+      if (rig_.member(i).running()) rig_.kill(i);
+    }
+    rig_.member(survivor).options.force_new_cluster = true;
+    ASSERT_TRUE(rig_.start(survivor).ok());
+    ASSERT_TRUE(rig_.run_until_ready());
+    start_writers(4, 100, 100 * kMs);
+  }
+
   void move_directories_away_and_back() {
     start_writers(4, 100, 100 * kMs);
     for (int round = 0; round < 8; ++round) {
@@ -138,6 +183,31 @@ class Scenario {
       rig_.net.block(rig_.member(member).name, rig_.member(i).name);
       rig_.net.block(rig_.member(i).name, rig_.member(member).name);
     }
+  }
+
+  void wipe_and_start(size_t member) {
+    rig_.set_disk(member, plugin::make<test::FaultFiles>());
+    EXPECT_TRUE(rig_.start(member).ok());
+  }
+  void found_again_without_follower() {
+    for (size_t i = 0; i < rig_.size(); ++i) rig_.kill(i);
+    for (size_t i = 0; i < rig_.size(); ++i) {
+      rig_.member(i).options.early_first_election = false;
+      wipe_and_start(i);
+    }
+    ASSERT_TRUE(wait([&] {
+      for (size_t i = 0; i < rig_.size(); ++i) {
+        const server::Replication& parts = replica(i).replication();
+        if (parts.cluster->connected_voters(UINT64_MAX) < rig_.size() ||
+            !parts.vote_guard->missing_founders().empty())
+          return false;
+      }
+      return true;
+    }));
+    absent_.insert(follower_);
+    isolate(follower_);
+    ASSERT_TRUE(wait([&] { return rig_.leader() != rig_.size() && rig_.member(rig_.leader()).ready; }));
+    leader_ = rig_.leader();
   }
 
   void start_writers(size_t count, size_t value_bytes, uint64_t max_pause_ns) {
@@ -210,6 +280,7 @@ void run_seeds(void (Scenario::*body)()) {
 
 TEST(Scenarios, ARunningMemberThatIsRemovedStops) { run_seeds(&Scenario::remove_running_member); }
 TEST(Scenarios, OldMembersStopBesideAForcedCluster) { run_seeds(&Scenario::force_new_cluster); }
+TEST(Scenarios, WipedFoundersFoundNoSecondHistory) { run_seeds(&Scenario::wipe_founders); }
 TEST(Scenarios, MembersResumeWhenTheirDirectoriesReturn) {
   run_seeds(&Scenario::move_directories_away_and_back);
 }

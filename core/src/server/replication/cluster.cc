@@ -186,8 +186,7 @@ void Cluster::tick() {
   parts_.scheduler.schedule();
   parts_.removal.tick();
   if (parts_.health.sample_leader()) {
-    log_warn(parts_.runtime.log, "no leader has been elected; writes and linearizable reads fail",
-             {{"action", "check that a majority of the members is running and connected"}});
+    log_leaderless();
     hooks_.on_leaderless();
   }
   watch_disk();
@@ -203,6 +202,28 @@ void Cluster::tick() {
     transfers_.erase(transfers_.begin() + static_cast<ptrdiff_t>(i));
     done(false);
   }
+}
+
+void Cluster::log_leaderless() {
+  constexpr char kMessage[] = "no leader has been elected; writes and linearizable reads fail";
+  const std::set<MemberId> missing = parts_.votes.missing_founders();
+  if (missing.empty())
+    return log_warn(parts_.runtime.log, kMessage,
+                    {{"action", "check that a majority of the members is running and connected"}});
+  // A founder's name enters the log only after the first election, so it comes from the flag.
+  std::vector<std::string> founders;
+  for (const auto& [id, info] : parts_.membership.members()) {
+    if (!missing.contains(MemberId(id)) || info.peer_urls.empty()) continue;
+    std::string& founder = founders.emplace_back(info.peer_urls.front());
+    for (const auto& [name, urls] : parts_.options.initial_cluster) {
+      if (std::ranges::is_permutation(urls, info.peer_urls)) founder.insert(0, name + "=");
+    }
+  }
+  log_warn(parts_.runtime.log, kMessage,
+           {{"missing-founders", founders},
+            {"action",
+             "start the missing founders, and check their peer URLs: this member is empty, and waits for all "
+             "of them. If this cluster has had data, see docs/operate/recovery.md"}});
 }
 
 void Cluster::watch_disk() {

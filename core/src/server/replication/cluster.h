@@ -133,6 +133,7 @@ class Cluster final : public Outbox {
   void on_welcome(MemberId from, const peer::Welcome& welcome);
   bool on_request(peer::Request request, peer::Answer answer);
   void measure_distance();
+  void log_leaderless();
   void log_leader(const raft::SoftState& role);
 
   Parts parts_;

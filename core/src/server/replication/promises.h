@@ -25,6 +25,9 @@
 // whom a majority has confirmed without it, or the longest log of all voters. From there on it owes that.
 // (Liskov and Cowling, Viewstamped Replication Revisited, 4.3.)
 //
+// Founders that have lost their disks look like those of a new cluster, and only the others can tell. So an
+// empty log is elected only when every other member has reported an empty log to this process.
+//
 // What is owed stands in the log's metadata until it is there again: a crash must not make a member forget
 // that it has forgotten.
 //
@@ -60,6 +63,14 @@ class Promises {
   void expect(const std::set<MemberId>& others, uint64_t now_ns) {
     unheard_ = others;
     heard_by_ns_ = now_ns + kPatience;
+  }
+  // At the start, unless a majority may found the cluster.
+  void require_empty_logs_of(const std::set<MemberId>& others) { founders_ = others; }
+  // The founders that have not reported their logs.
+  std::set<MemberId> missing_founders() const {
+    std::set<MemberId> missing = founders_;
+    std::erase_if(missing, [this](MemberId id) { return logs_.contains(id); });
+    return missing;
   }
   // wal::Metadata::config: nothing, kRelearns, or "owes", a term and an index.
   std::string note() const {
@@ -135,6 +146,7 @@ class Promises {
   }
   // A candidate whose log ends there; it may be this member. As of the last may_vote().
   bool may_elect(Position last, uint64_t now_ns) const {
+    if (is_empty(last) && !are_founders_empty()) return false;
     if (longest_ && before(last, *longest_)) return false;
     return now_ns >= led_until_ns_ || !before(last, led_);
   }
@@ -154,6 +166,14 @@ class Promises {
   }
 
  private:
+  // The founders' own entries are of term 1, and the first election is for term 2.
+  static bool is_empty(Position last) { return last.term <= Term(1); }
+  bool are_founders_empty() const {
+    return std::ranges::all_of(founders_, [this](MemberId id) {
+      const auto at = logs_.find(id);
+      return at != logs_.end() && is_empty(at->second.last);
+    });
+  }
   static bool before(Position a, Position b) {
     return std::pair(a.term, a.index) < std::pair(b.term, b.index);
   }
@@ -177,6 +197,7 @@ class Promises {
     uint64_t voters = 0;
   };
   std::map<MemberId, Log> logs_;
+  std::set<MemberId> founders_;  // the other members at the start
   std::set<MemberId> unheard_;
   uint64_t heard_by_ns_ = 0;
   Term told_;

@@ -18,6 +18,7 @@ void VoteGuard::start() {
     if (id != parts_.membership.self) peers.insert(MemberId(id));
   }
   own_.expect(peers, now_ns());
+  if (!parts_.found_with_majority) own_.require_empty_logs_of(peers);
   own_.recall(note_);
   if (parts_.log_is_copy) own_.doubt();
   has_persisted_target_ = is_recovering();
@@ -34,6 +35,10 @@ VoteGuard::Rights VoteGuard::update_rights() {
   QUORATE_ASSERT(!may_vote || !(has_lost_log() || is_unchecked_copy()),
                  "a member that does not know its recovery target does not vote");
   return {may_vote, own_.may_elect(parts_.raft.log().last(), now), trusted_};
+}
+
+std::set<MemberId> VoteGuard::missing_founders() const {
+  return parts_.raft.log().last().term == Term(1) ? own_.missing_founders() : std::set<MemberId>();
 }
 
 // Raft sends a dropped message again. Heartbeats pass, because the leader may need this member to stay

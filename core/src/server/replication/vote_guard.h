@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 
 #include "server/replication/leader_client.h"
@@ -29,6 +30,7 @@ class VoteGuard {
     LeaderClient& leader;
     uint64_t election_ns;
     bool log_is_copy;  // see stamp.h
+    bool found_with_majority;
     std::function<void(const std::string&)> store_note;
   };
   // `note`: as the WAL has it.
@@ -56,6 +58,8 @@ class VoteGuard {
   bool is_unchecked_copy() const { return own_.in_doubt(); }
   // It accepts no entries until it has heard more from the others.
   bool awaits_peers() const { return own_.listens(); }
+  // The founders without whose response this member elects nobody. Empty unless it is an empty founder.
+  std::set<MemberId> missing_founders() const;
   Term highest_peer_term() const { return own_.told(); }
 
   // ---- What the others report

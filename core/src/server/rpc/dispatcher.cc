@@ -66,7 +66,7 @@ api::RpcError member_is_repairing() {
 
 api::RpcError member_awaits_root() {
   return {api::GrpcCode::kUnavailable,
-          "etcdserver: this new cluster has not enabled authentication yet; start a majority of its members"};
+          "etcdserver: this new cluster has not enabled authentication yet; start all of its members"};
 }
 
 api::RpcError member_has_no_data() {
