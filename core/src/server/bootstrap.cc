@@ -292,6 +292,10 @@ void Bootstrap::remember_force(const wal::Recovered& log) const {
 Status Bootstrap::force_new_cluster(wal::Recovered* log) {
   Membership& membership = state_.membership;
   if (Status s = OpenRules::check_force(*log, membership); !s.ok()) return s;
+  if (env_.options.force_bump > static_cast<uint64_t>(mvcc::State::kMaxRevision / 4))
+    return Status(Code::kInvalid, "--bump-revision is too large; the default is 1000000000");
+  if (!state_.standby.is_standby() && peers_may_be_majority(*log, membership_in(*log)))
+    result_.bump = env_.options.force_bump;
   remember_force(*log);
   MemberInfo self = *membership.find(membership.self);
   for (const auto& [id, info] : membership.members()) {
@@ -310,6 +314,11 @@ Status Bootstrap::force_new_cluster(wal::Recovered* log) {
   log_warn(env_.runtime.log,
            "--force-new-cluster: continuing as a single-member cluster; all other members are removed "
            "permanently");
+  if (result_.bump != 0 && !result_.dropped_members.members().empty())
+    log_warn(env_.runtime.log,
+             "the removed members may have given out later revisions, so the revision is raised and the "
+             "history is compacted. --bump-revision=0 would have kept both",
+             {{"bump-revision", result_.bump}});
   return {};
 }
 

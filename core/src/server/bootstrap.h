@@ -29,6 +29,9 @@ struct OpenResult {
   // The members that --force-new-cluster drops, and where the log ended that they shared.
   Membership dropped_members;
   peer::Promised shared_log;
+  // What their removal adds to the revision, because they may have given out revisions that this member
+  // lacks.
+  uint64_t bump = 0;
 };
 
 class Bootstrap {

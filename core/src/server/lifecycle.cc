@@ -46,20 +46,20 @@ Server::Server(NodeEnvironment environment, NodeOptions options, NodeEvents even
                  context_.router().tick();
                },
            .on_fatal = [this](const std::string& why) { fatal(why); }}),
-      gate_(
-          {env_, status_, state_, state_.tokens, storage_.raft, storage_.metadata, replication_.member_health,
-           replication_.cluster, replication_.reads, replication_.proposals, replication_.apply_queue},
-          context_, repair_,
-          {.on_serving =
-               [this] {
-                 if (events_.on_serving) events_.on_serving();
-               },
-           .on_ready =
-               [this] {
-                 if (Status s = standby_.check_options(); !s.ok()) return fatal(s.text());
-                 if (events_.on_ready) events_.on_ready();
-               },
-           .on_fatal = [this](const std::string& why) { fatal(why); }}),
+      gate_({env_, status_, state_, state_.tokens, storage_.raft, storage_.metadata,
+             replication_.member_health, replication_.cluster, replication_.reads, replication_.proposals,
+             replication_.apply_queue, bootstrap_.result()},
+            context_, repair_,
+            {.on_serving =
+                 [this] {
+                   if (events_.on_serving) events_.on_serving();
+                 },
+             .on_ready =
+                 [this] {
+                   if (Status s = standby_.check_options(); !s.ok()) return fatal(s.text());
+                   if (events_.on_ready) events_.on_ready();
+                 },
+             .on_fatal = [this](const std::string& why) { fatal(why); }}),
       peer_service_(env_, state_, storage_, replication_, context_, repair_, leases_) {}
 
 // A node ends in two orders, and neither is the reverse of its construction.

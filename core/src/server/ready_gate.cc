@@ -25,6 +25,7 @@ void ReadyGate::first_read(uint64_t attempt) {
   parts_.reads->wait([this, attempt](const std::optional<api::RpcError>& error) {
     if (parts_.status.is_halted() || attempt != attempts_) return;
     if (error) return first_read(attempt);
+    if (awaits_bump()) return;  // on_synced() goes on
     parts_.tokens.confirm(parts_.env.now_ns());
     if (parts_.cluster->alone()) return on_caught_up();
     // The log may be of another history with the same terms and indexes. Equal state hashes rule that out.
@@ -63,6 +64,7 @@ void ReadyGate::arm_early_timer() {
   executor.cancel(early_timer_);
   early_timer_ = executor.at(parts_.env.now_ns() + kLeaderWaitNs, [this] {
     early_timer_ = 0;
+    if (awaits_bump()) return;
     // These watches came before it was known how far behind the member is.
     if (parts_.member_health->must_refuse_streams()) {
       context_.calls().finish_if([](const Call& call) { return api::is_watch(call.method().id); },
@@ -108,8 +110,8 @@ void ReadyGate::maybe_ready() {
   hooks_.on_ready();
 }
 
-void ReadyGate::on_leading(const OpenResult& opened) {
-  drop_members(opened);
+void ReadyGate::on_leading() {
+  drop_members();
   publish_self();
   publish_version();
 }
@@ -170,23 +172,33 @@ void ReadyGate::mark_start() {
 
 // After --force-new-cluster the member is not ready before the engine has synced the removals: a start
 // without the flag would look for the other members again.
-void ReadyGate::drop_members(const OpenResult& opened) {
+void ReadyGate::drop_members() {
+  const OpenResult& opened = parts_.opened;
   if (opened.dropped_members.members().empty() || std::exchange(drop_proposed_, true)) return;
   ++publishing_;
   const auto error = parts_.proposals->propose(
-      encode_entry(EntryKind::kForgetMembers, encode_forgotten(opened.dropped_members, opened.shared_log)),
+      encode_entry(EntryKind::kForgetMembers,
+                   encode_forgotten(opened.dropped_members, opened.shared_log, opened.bump)),
       [this](Outcome& outcome) {
         if (parts_.status.is_halted()) return;
         if (outcome.error) return hooks_.on_fatal(outcome.error->text);
         drop_index_ = parts_.state.store().applied();
+        if (parts_.env.engine_is_volatile()) on_synced(drop_index_);  // the log is all that it keeps
       });
   if (error) hooks_.on_fatal(error->text);
+}
+
+// No client may resume a watch before the bump, or see a revision that a crash could take back.
+bool ReadyGate::awaits_bump() const {
+  return parts_.opened.bump != 0 && !parts_.opened.dropped_members.members().empty() && !drop_synced_;
 }
 
 void ReadyGate::on_synced(Index index) {
   if (!drop_index_ || index < drop_index_) return;
   drop_index_ = Index();
+  drop_synced_ = true;
   --publishing_;
+  if (parts_.opened.bump != 0) catch_up();
   maybe_ready();
 }
 

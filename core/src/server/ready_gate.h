@@ -34,6 +34,7 @@ class ReadyGate {
     Late<ReadBarriers>& reads;
     Late<Proposals>& proposals;
     Late<ApplyQueue>& apply_queue;
+    const OpenResult& opened;
   };
   struct Hooks {
     std::function<void()> on_serving;  // see NodeEvents; once
@@ -47,7 +48,7 @@ class ReadyGate {
   void catch_up();
   bool caught_up() const { return caught_up_; }
   // The member leads, and has applied the first entry of its term.
-  void on_leading(const OpenResult& opened);
+  void on_leading();
   // Publishes the client URLs again if a copy of this member has replaced them.
   void tick();
   // The engine has synced up to `index`.
@@ -65,7 +66,8 @@ class ReadyGate {
   void publish_self();
   void publish_version();
   void mark_start();
-  void drop_members(const OpenResult& opened);
+  void drop_members();
+  bool awaits_bump() const;
 
   const Parts parts_;
   ServiceContext& context_;
@@ -81,6 +83,7 @@ class ReadyGate {
   TimerId publish_timer_ = 0;
   Index drop_index_;  // of the entry that drops members, until the engine has synced it
   bool drop_proposed_ = false;
+  bool drop_synced_ = false;
   bool caught_up_ = false;
   bool serving_ = false;
   bool ready_ = false;

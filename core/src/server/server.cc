@@ -43,7 +43,7 @@ ApplyQueue::Events Server::apply_events() {
   ApplyQueue::Events events;
   events.on_keys_changed = [this](std::span<const mvcc::Event> changes) { hub_->publish(changes); };
   events.on_leader_established = [this] {
-    gate_.on_leading(bootstrap_.result());
+    gate_.on_leading();
     leases_->take_over();
     standby_.update();
   };

@@ -260,6 +260,24 @@ TEST_F(Standby, CompactedGapBreaksIt) {
   expect_broken("has compacted the changes after revision 2");
 }
 
+TEST_F(Standby, ForcedSourceBreaksIt) {
+  start_standby();
+  for (size_t i = kSource; i < kStandby; ++i) rig.kill(i);
+  rig.member(kSource).options.force_new_cluster = true;
+  ASSERT_TRUE(rig.start(kSource).ok());
+  ASSERT_TRUE(wait_for_role(StandbyRole::kBroken));
+  EXPECT_TRUE(has(get(kStandby, "k0"), "restore it from a new snapshot"));
+}
+
+TEST_F(Standby, ForcedMemberKeepsTheSourcesRevisions) {
+  start_standby();
+  for (size_t i = kStandby; i < kMembers; ++i) rig.kill(i);
+  rig.member(kStandby).options.force_new_cluster = true;
+  ASSERT_TRUE(rig.start(kStandby).ok() && rig.run_until_ready());
+  EXPECT_EQ(put(kStandby, "k1"), 3) << error;
+  EXPECT_EQ(contents(kStandby), contents(kSource));
+}
+
 TEST_F(Standby, ForcedPromotionHoldsAPrefixAndFencesASourceThatReturns) {
   enable_auth();
   start_standby();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <sstream>
 
@@ -33,26 +34,39 @@ bool add_possible_members(const raft::Entry& entry, uint64_t self, MembersById* 
   return true;
 }
 
-// Of two voters, each has every committed entry, and neither can go on alone. So forcing one of them loses no
-// acknowledged write, and does not split the cluster.
-ForceDecision decide_second_force(const wal::Recovered& log, const Membership& listed, Index forced_at) {
+// The other members, with the changes that the log has after `listed` and after `since`. Empty: unknown.
+std::optional<MembersById> possible_peers(const wal::Recovered& log, const Membership& listed, Index since) {
   const uint64_t self = log.metadata.member.value;
-  const Index listed_at = std::max({forced_at, log.base.index, index_of_change(log.members)});
+  const Index listed_at = std::max({since, log.base.index, index_of_change(log.members)});
   MembersById members = listed.members();
   for (const raft::Entry& entry : log.entries) {
     if (entry.index > listed_at && entry.type == raft::EntryType::kConfChange &&
         !add_possible_members(entry, self, &members))
-      return {.obeys = false};
+      return std::nullopt;
   }
-  if (members.erase(self) == 0) return {.obeys = false};
+  return members.erase(self) == 0 ? std::nullopt : std::optional(std::move(members));
+}
+
+// Of two voters, each has every committed entry, and neither can go on alone. So forcing one of them loses no
+// acknowledged write, and does not split the cluster.
+ForceDecision decide_second_force(const wal::Recovered& log, const Membership& listed, Index forced_at) {
+  const std::optional<MembersById> peers = possible_peers(log, listed, forced_at);
+  if (!peers) return {.obeys = false};
   std::vector<MemberInfo> voters, learners;
-  for (const auto& [id, member] : members) (member.is_learner ? learners : voters).push_back(member);
+  for (const auto& [id, member] : *peers) (member.is_learner ? learners : voters).push_back(member);
   if (voters.size() > 1) return {.obeys = false};
   // A forgotten flag must not remove the running learners of a single voter either.
   return {.obeys = true, .if_silent = voters.empty() ? learners : voters};
 }
 
 }  // namespace
+
+bool peers_may_be_majority(const wal::Recovered& log, const Membership& members) {
+  const std::optional<MembersById> peers = possible_peers(log, members, Index());
+  const MemberInfo* self = members.find(log.metadata.member.value);
+  if (!peers || self == nullptr || self->is_learner) return true;
+  return std::ranges::count_if(*peers, [](const auto& peer) { return !peer.second.is_learner; }) > 1;
+}
 
 plugin::Status ForceMarker::write(Index last, const std::vector<uint64_t>& members) const {
   return replace_file(files_, path_, [&](const std::string& temporary, File& file) {

@@ -16,6 +16,9 @@ struct ForceDecision {
   std::vector<MemberInfo> if_silent{};
 };
 
+// Whether the other voters may have committed entries without this member. `members` is the log's list.
+bool peers_may_be_majority(const wal::Recovered& log, const Membership& members);
+
 class ForceMarker {
  public:
   ForceMarker(FileSystem& files, const DataDir& directory)

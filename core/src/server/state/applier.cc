@@ -1,6 +1,7 @@
 #include "server/state/applier.h"
 
 #include <charconv>
+#include <utility>
 
 #include "api/ids.h"
 #include "api/messages.h"
@@ -557,6 +558,12 @@ void Applier::forget_members(mvcc::Apply& apply, std::string_view bytes, Outcome
     return;
   }
   for (const auto& [id, info] : gone.members()) remove_member(apply, id, shared_log(bytes));
+  // A standby has the revisions of its source.
+  const uint64_t bump = state_.standby.is_standby() ? 0 : forced_bump(bytes);
+  const int64_t max_bump = mvcc::State::kMaxRevision / 2 - apply.revision();
+  if (bump == 0 || std::cmp_greater(bump, max_bump)) return;
+  apply.skip_revisions(static_cast<int64_t>(bump));
+  state_.store.compact(apply, apply.revision());
 }
 
 void Applier::cluster_version(mvcc::Apply& apply, std::string_view bytes, Outcome*) {

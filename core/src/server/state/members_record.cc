@@ -9,7 +9,15 @@ namespace quorate::server {
 namespace {
 
 // Fields of our own, behind etcd's.
-constexpr uint32_t kSharedTerm = 100, kSharedIndex = 101, kChangeIndex = 102;
+constexpr uint32_t kSharedTerm = 100, kSharedIndex = 101, kChangeIndex = 102, kBump = 103;
+
+uint64_t number_in(std::string_view bytes, uint32_t field) {
+  uint64_t number = 0;
+  for (wire::FieldReader fields(bytes); fields.next();) {
+    if (fields.number() == field && fields.is_varint()) number = fields.varint();
+  }
+  return number;
+}
 
 // Of another form: nothing is known.
 peer::Promised decode_removed(std::string_view text) {
@@ -36,14 +44,7 @@ std::string encode_changed_members(const Membership& membership, Index index) {
   return std::string(out.view());
 }
 
-Index index_of_change(std::string_view bytes) {
-  wire::FieldReader fields(bytes);
-  Index index;
-  while (fields.next()) {
-    if (fields.number() == kChangeIndex && fields.is_varint()) index = Index(fields.varint());
-  }
-  return index;
-}
+Index index_of_change(std::string_view bytes) { return Index(number_in(bytes, kChangeIndex)); }
 
 bool decode_members(std::string_view bytes, Membership* membership) {
   wire::FieldReader fields(bytes);
@@ -56,24 +57,20 @@ bool decode_members(std::string_view bytes, Membership* membership) {
   return fields.ok() && !membership->members().empty();
 }
 
-std::string encode_forgotten(const Membership& gone, const peer::Promised& shared) {
+std::string encode_forgotten(const Membership& gone, const peer::Promised& shared, uint64_t bump) {
   wire::Writer out;
   out.append(encode_members(gone));
   out.varint_field(kSharedTerm, shared.term.value);
   out.varint_field(kSharedIndex, shared.last_index.value);
+  out.varint_field(kBump, bump);
   return std::string(out.view());
 }
 
 peer::Promised shared_log(std::string_view bytes) {
-  peer::Promised shared;
-  wire::FieldReader fields(bytes);
-  while (fields.next()) {
-    if (!fields.is_varint()) continue;
-    if (fields.number() == kSharedTerm) shared.term = Term(fields.varint());
-    if (fields.number() == kSharedIndex) shared.last_index = Index(fields.varint());
-  }
-  return shared;
+  return {Term(number_in(bytes, kSharedTerm)), Index(number_in(bytes, kSharedIndex))};
 }
+
+uint64_t forced_bump(std::string_view bytes) { return number_in(bytes, kBump); }
 
 raft::Config config_of(const Membership& membership) {
   raft::Config config;

@@ -23,9 +23,11 @@ std::string encode_changed_members(const Membership& membership, Index index);
 Index index_of_change(std::string_view bytes);
 // Adds them to *membership. False: malformed.
 bool decode_members(std::string_view bytes, Membership* membership);
-// The same members, as gone for good; and where the log ended that was theirs, too.
-std::string encode_forgotten(const Membership& gone, const peer::Promised& shared);
+// The same members, as gone for good; and where the log ended that was theirs, too. `bump` is
+// added to the revision.
+std::string encode_forgotten(const Membership& gone, const peer::Promised& shared, uint64_t bump);
 peer::Promised shared_log(std::string_view bytes);
+uint64_t forced_bump(std::string_view bytes);
 // Who votes and who learns.
 raft::Config config_of(const Membership& membership);
 // The members of `base`, changed by what the meta records say: false when one is malformed.
