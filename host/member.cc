@@ -18,6 +18,7 @@
 #include "host/start.h"
 #include "host/watchdog/exit_permit.h"
 #include "host/watchdog/wal_watchdog.h"
+#include "quorate/backup.h"
 #include "quorate/offline.h"
 
 namespace quorate::host {
@@ -81,6 +82,8 @@ class Member {
     connect_node();
     if (!parts_.is_new && addresses.ok()) addresses = listeners.open_for_peers(net_.get(), &router_);
     if (!addresses.ok()) return addresses;
+    // Until here a failed start leaves etcd able to run on its files.
+    mark_stale_files(machine().files, host_log_, config_.node);
     listeners.log_addresses(parts_.log);
     std::lock_guard lock(mutex_);
     phase_ = Phase::kRunning;

@@ -178,7 +178,8 @@ Status defragment_offline(const StoppedPaths& paths) {
 }
 
 Status restore_offline(const std::vector<std::string>& flags, const RestoreOptions& options,
-                       const decltype(RestoreEnvironment::progress)& progress, std::string* data_directory) {
+                       const decltype(RestoreEnvironment::progress)& progress, std::string* data_directory,
+                       Restored* out) {
   Config config;
   Action action = Action::kRun;
   if (const FlagError error = read_config(flags, {}, &config, &action); !error.ok())
@@ -194,7 +195,7 @@ Status restore_offline(const std::vector<std::string>& flags, const RestoreOptio
   EngineChoice engine;
   config.node.engine_name = tool->config.storage.request.name;
   status = load_engine(&*tool->plugins, tool->config, config.node.engine_name, &engine);
-  if (status.ok()) status = restore_snapshot(config.node, engine, options, tool->log.get(), progress);
+  if (status.ok()) status = restore_snapshot(config.node, engine, options, tool->log.get(), progress, out);
   tool->log->flush(500);
   return status;
 }

@@ -14,7 +14,7 @@ namespace quorate::host {
 // The storage plugin stays loaded, so call it once in a process.
 plugin::Status restore_offline(const std::vector<std::string>& flags, const RestoreOptions& options,
                                const decltype(RestoreEnvironment::progress)& progress,
-                               std::string* data_directory);
+                               std::string* data_directory, Restored* out);
 
 // The engine that a server with this --plugins would use, if the data directory has another one's files.
 // Otherwise empty, also after an error, which the server will report.

@@ -43,6 +43,8 @@ class DataLoader {
     return quorate::was_restored_from(environment_, node_, options);
   }
 
+  const Restored& result() const { return done_; }
+
   Status restore(const RestoreOptions& options) {
     for (const std::string& directory : {node_.data_directory, node_.wal_directory}) {
       // restore() reports what is wrong with them. The default log directory comes with the member's.
@@ -89,18 +91,18 @@ class DataLoader {
       environment_.dry_run_directory = dry_run_->path();
     }
     const uint64_t began = machine().clock.monotonic_ns();
-    Restored done;
-    Status status = work(&done);
+    Status status = work(&done_);
     if (dry_run_) status = status.ok() ? dry_run_->check_fits(node_) : dry_run_->explain(status);
     if (!status.ok()) return status;
+    if (done_.bump != 0) log_->write(LogLevel::kInfo, kCaller, describe_bump(done_), "{}");
     log_->write(
         LogLevel::kInfo, kCaller, is_dry_run_ ? "the dry run succeeded; nothing was changed" : success,
-        json_fields({{"file", done.file},
-                     {"revision", std::to_string(done.revision)},
-                     {"keys", std::to_string(done.keys)},
-                     {"members", std::to_string(done.members)},
-                     {"cluster-id", api::to_hex(done.cluster_id)},
-                     {"local-member-id", api::to_hex(done.member_id)},
+        json_fields({{"file", done_.file},
+                     {"revision", std::to_string(done_.revision)},
+                     {"keys", std::to_string(done_.keys)},
+                     {"members", std::to_string(done_.members)},
+                     {"cluster-id", api::to_hex(done_.cluster_id)},
+                     {"local-member-id", api::to_hex(done_.member_id)},
                      {"took", std::to_string((machine().clock.monotonic_ns() - began) / 1'000'000) + "ms"}}));
     return {};
   }
@@ -111,6 +113,7 @@ class DataLoader {
   std::optional<DryRunDirectory> dry_run_;
   OfflineSession session_;
   RestoreEnvironment environment_;
+  Restored done_;
   uint64_t logged_at_ = 0;
   std::string logged_phase_;
 };
@@ -130,26 +133,40 @@ Status resolve_path(RestoreOptions* options) {
 
 Status read_restore_flags(const Config& config, RestoreOptions* out) {
   const FlagValues& values = config.values;
-  *out = {values.text("restore-from"), values.number("bump-revision"), values.boolean("mark-compacted"),
-          values.boolean("skip-hash-check")};
+  *out = {.path = values.text("restore-from"),
+          .mark_compacted = values.boolean("mark-compacted"),
+          .skip_hash_check = values.boolean("skip-hash-check")};
+  if (values.get("bump-revision").given()) out->bump_revision = values.number("bump-revision");
   // Ignoring it would serve an empty store in place of the restored one.
   if (out->path.empty() && values.get("restore-from").source == FlagSource::kFlag)
     return {Code::kInvalid, "--restore-from is empty; name a snapshot, or remove the flag"};
 
-  if (out->path.empty() && (out->bump_revision != 0 || out->mark_compacted || out->skip_hash_check))
-    return {Code::kInvalid, "--bump-revision, --mark-compacted and --skip-hash-check require --restore-from"};
+  if (!out->path.empty()) return {};
+  if (out->skip_hash_check) return {Code::kInvalid, "--skip-hash-check requires --restore-from"};
+  if (!config.node.force_new_cluster && (out->bump_revision.value_or(0) != 0 || out->mark_compacted))
+    return {Code::kInvalid,
+            "--bump-revision and --mark-compacted require --restore-from or --force-new-cluster"};
   return {};
 }
 
 }  // namespace
 
 Status restore_snapshot(const NodeOptions& node, const EngineChoice& engine, const RestoreOptions& options,
-                        LogSink* log, const decltype(RestoreEnvironment::progress)& progress) {
+                        LogSink* log, const decltype(RestoreEnvironment::progress)& progress, Restored* out) {
   RestoreOptions resolved = options;
   if (Status s = resolve_path(&resolved); !s.ok()) return s;
   DataLoader loader(node, engine, log, false, progress);
   loader.set_existing_data_advice("move it away or use another directory");  // a tool has no --restore-from
-  return loader.restore(resolved);
+  const Status status = loader.restore(resolved);
+  *out = loader.result();
+  return status;
+}
+
+std::string describe_bump(const Restored& restored) {
+  return "the revision is raised by " + std::to_string(restored.bump) + " to " +
+         std::to_string(restored.revision) +
+         " and the history is compacted, so that clients reload their data. --bump-revision=0 keeps the "
+         "snapshot's revision and history";
 }
 
 Status prepare_data(const Config& config, const EngineChoice& engine, LogSink* log) {
@@ -167,20 +184,8 @@ Status prepare_data(const Config& config, const EngineChoice& engine, LogSink* l
                "remove --restore-from",
                json_fields({{"from", options.path}, {"data-dir", node.data_directory}}));
   }
-  const bool imports = needs_import(files, node);
-  Status status = imports ? DataLoader(node, engine, log, config.check_only).import()
-                          : check_restored_directory(files, node);
-  if (!status.ok() || config.check_only) return status;
-  mark_stale_files(files, log->named(kCaller).get(), node);
-  if (!imports) return {};
-  if (const DirectoryInfo imported = inspect_directory(files, node); imported.has_etcd_database) {
-    log->write(LogLevel::kWarn, kCaller,
-               "etcd's files are unchanged. To go back to this moment, stop Quorate and start etcd with the "
-               "same flags. To go back with later writes, run `etcdctl snapshot save` and restore that file "
-               "with etcd's tools",
-               json_fields({{"quorate-data", imported.member_directory}}));
-  }
-  return {};
+  return needs_import(files, node) ? DataLoader(node, engine, log, config.check_only).import()
+                                   : check_restored_directory(files, node);
 }
 
 }  // namespace quorate::host

@@ -11,7 +11,10 @@ namespace quorate::host {
 // engine name. `progress`, if set, is called as RestoreEnvironment::progress is, in place of logging.
 plugin::Status restore_snapshot(const NodeOptions& node, const EngineChoice& engine,
                                 const RestoreOptions& options, LogSink* log,
-                                const decltype(RestoreEnvironment::progress)& progress = {});
+                                const decltype(RestoreEnvironment::progress)& progress, Restored* out);
+
+// A sentence for the operator about a restore that has raised the revision.
+std::string describe_bump(const Restored& restored);
 
 // What a start does before it opens the data directory: --restore-from, or the import of etcd's data.
 // With --check-config it is a dry run, which writes only to a temporary directory.

@@ -45,7 +45,7 @@ limits: null
 # Used only when the cluster is created.
 restore:
   from: ""  # a snapshot in extraVolumes; default: restore.db on the first pod's volume, if it exists
-  bumpRevision: 0
+  bumpRevision: null  # added to the revision; default: 1000000000. 0 keeps the snapshot's revision and history
   skipHashCheck: false
 recovery:
   survivor: ""  # after a majority has lost its volumes: the ordinal of the pod to go on from

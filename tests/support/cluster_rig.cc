@@ -208,7 +208,7 @@ Status ClusterRig::restore(size_t i, const std::string& snapshot) {
   Member& m = member(i);
   m.host = plugin::make<PluginHost>(m.files.get(), m.log.get(), &m.machine->clock(), m.random.get());
   const uint64_t capabilities = make_engine(m);
-  const RestoreOptions options{.path = "/snapshot.db"};
+  const RestoreOptions options{.path = "/snapshot.db", .bump_revision = 0};
   m.files->put(options.path, {snapshot.data(), snapshot.size()});
   const RestoreEnvironment environment{
       .runtime = {m.machine.get(), m.files.get(), m.random.get(), m.log.get()},

@@ -108,7 +108,7 @@ class ClusterRig {
 
   // Another disk for the machine. REQUIRES: nothing runs there.
   void set_disk(size_t i, plugin::Ref<FaultFiles> files);
-  // Makes its data directory from a snapshot, as --restore-from does. REQUIRES: nothing runs there.
+  // Makes its data directory from a snapshot, without a bump. REQUIRES: nothing runs there.
   plugin::Status restore(size_t i, const std::string& snapshot);
   plugin::Status start(size_t i);
   void start_all();     // throws where one does not start

@@ -258,12 +258,13 @@ std::vector<Command> cluster_commands() {
 
     {"snapshot", "", 0, 0, "Save, inspect and restore backups"},
     {"snapshot save", "FILE", 1, 1, "Save a snapshot of one member",
-     "Of several endpoints, it takes the first that is healthy. "
+     "Of several endpoints, it takes the first that is healthy. A single endpoint's member must have a leader. "
      "Writes FILE.part, checks its SHA-256, and renames it when it is on disk. Has no time limit unless "
      "--command-timeout is given. The FILE - is standard output. --data-dir needs no quorum and no login, and room "
      "for a copy of that directory beside FILE.",
      "quoratectl snapshot save backup.db\nquoratectl snapshot save --data-dir=/var/lib/quorate backup.db",
      {kStoppedData, kStoppedWal, kStoppedPlugins,
+      {"allow-stale", kBool, "", "Save a member that has no leader, and so may lack acknowledged writes"},
       {"salvage", kBool, "", "If --data-dir is damaged, save what is intact; exit with 7 if that has holes"},
       {"accept-auth-loss", kBool, "", "Salvage even if users and roles may be lost, or authentication off"}},
      snapshot_save},
@@ -278,8 +279,8 @@ std::vector<Command> cluster_commands() {
       {"initial-cluster", kString, "", "All members, as NAME=PEER_URL,... (default: only this one)"},
       {"initial-cluster-token", kString, "etcd-cluster", "Name that sets this cluster apart from others"},
       {"initial-advertise-peer-urls", kString, "http://localhost:2380", "Peer URLs of the member"},
-      {"bump-revision", kInt, "", "Add this to the revision; requires --mark-compacted"},
-      {"mark-compacted", kBool, "", "Compact at the new revision, so that watchers start afresh"},
+      {"bump-revision", kInt, "", "Add this to the revision instead of 1000000000; 0 keeps revision and history"},
+      {"mark-compacted", kBool, "", "Compact at the new revision; required with a --bump-revision above 0"},
       {"skip-hash-check", kBool, "", "Accept a wrong or missing SHA-256"},
       {"plugins", kPath, "", "The plugins.toml that names the storage engine (default: as for quorate)"},
       {"initial-memory-map-size", kInt, "", "Accepted for etcdutl's scripts; has no effect"},

@@ -1,6 +1,7 @@
 #include "tools/ctl/healthy_member.h"
 
 #include <future>
+#include <thread>
 
 #include "tools/ctl/status/read.h"
 #include "tools/ctl/status/response.h"
@@ -61,8 +62,22 @@ std::string choose_healthy_endpoint(const Context& context, int exit_code) {
     throw Failure(exit_code, clusters.begin()->second + " and " + clusters.rbegin()->second +
                                  " are members of two clusters; correct --endpoints");
   if (chosen.empty())
-    throw Failure(exit_code, "no member is healthy; to save one anyway, give only its endpoint" + causes);
+    throw Failure(
+        exit_code,
+        "no member is healthy; to save one anyway, give only its endpoint and --allow-stale" + causes);
   return chosen;
+}
+
+void require_leader(const Context& member, int exit_code) {
+  const auto deadline = std::chrono::steady_clock::now() + member.connection()->options().request_timeout;
+  while (member.call<pb::StatusResponse>("Maintenance/Status", pb::StatusRequest(), {}, exit_code).leader() ==
+         0) {
+    if (std::chrono::steady_clock::now() >= deadline)
+      throw Failure(exit_code, "the member at " + member.endpoints().front() +
+                                   " has no leader, so it may lack acknowledged writes; save another member, "
+                                   "or add --allow-stale to save what this one has");
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
 }
 
 }  // namespace quorate::ctl

@@ -12,4 +12,8 @@ namespace quorate::ctl {
 // Once one member is healthy, it waits at most five more seconds for the others.
 std::string choose_healthy_endpoint(const Context& context, int exit_code);
 
+// Throws Failure with `exit_code` unless the member of the only endpoint has a leader. It waits through an
+// election. It reads no key, so learners, standbys and members with alarms pass.
+void require_leader(const Context& member, int exit_code);
+
 }  // namespace quorate::ctl

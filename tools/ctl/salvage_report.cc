@@ -48,8 +48,8 @@ std::string salvage_report(const SalvageLoss& loss) {
            (loss.is_auth_enabled ? "on" : "OFF") + " in the snapshot; check it before you admit clients.\n";
   if (loss.compacted > 0) out += "The history is compacted at revision " + to_string(loss.compacted) + ".\n";
   return out +
-         "Restore it with --bump-revision=1000000000 --mark-compacted, so that clients discard their "
-         "caches.\nDo not use it with --prune, which would delete the lost keys.\n";
+         "Do not restore it with --bump-revision=0, because clients must discard their caches.\nDo not use "
+         "it with --prune, which would delete the lost keys.\n";
 }
 
 }  // namespace quorate::ctl

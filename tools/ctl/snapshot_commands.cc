@@ -8,6 +8,7 @@
 #include "host/base/machine.h"
 #include "host/base/sha256.h"
 #include "host/offline/offline.h"
+#include "host/offline/restore.h"
 #include "server/disk/origin.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/healthy_member.h"
@@ -119,6 +120,7 @@ Context snapshot_source(const Context& given) {
 
 void save_endpoint(const Arguments& arguments) {
   const Context context = snapshot_source(Context(arguments));
+  if (!arguments.boolean("allow-stale")) require_leader(context, kInterrupted);
   std::stop_source stop;
   const SignalHandler signals([&](int) { stop.request_stop(); });
   // After the handler, so that no signal leaves a partial file.
@@ -235,8 +237,10 @@ int snapshot_restore(const Arguments& arguments) {
                            "initial-advertise-peer-urls", "plugins"}) {
     if (arguments.given(name)) flags.push_back(join({"--", name, "=", arguments.text(name)}, ""));
   }
-  const RestoreOptions options{arguments.operands[0], static_cast<uint64_t>(bump), bump > 0,
-                               arguments.boolean("skip-hash-check")};
+  RestoreOptions options{.path = arguments.operands[0],
+                         .mark_compacted = bump > 0,
+                         .skip_hash_check = arguments.boolean("skip-hash-check")};
+  if (arguments.given("bump-revision")) options.bump_revision = static_cast<uint64_t>(bump);
   std::optional<ProgressBar> bar;
   std::string shown_phase, directory;
   const auto show = [&](const char* phase, uint64_t bytes, uint64_t total) {
@@ -244,10 +248,12 @@ int snapshot_restore(const Arguments& arguments) {
       bar.emplace("Restoring: " + shown_phase, ProgressBar::Unit::kBytes);
     bar->set(bytes, total);
   };
-  const plugin::Status status = host::restore_offline(flags, options, show, &directory);
+  Restored restored;
+  const plugin::Status status = host::restore_offline(flags, options, show, &directory, &restored);
   bar.reset();
   require_ok(status);
   print_error("Snapshot restored to " + directory + "\n");
+  if (restored.bump != 0) print_error("Note: " + host::describe_bump(restored) + "\n");
   return 0;
 }
 

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "quorate/migrate.h"
@@ -46,8 +47,9 @@ struct RestoreEnvironment {
 struct RestoreOptions {
   // A snapshot, an etcd's member/snap/db, or a directory that holds one of them.
   std::string path;
-  // Adds to the revision and marks the result as compacted. As in etcdutl, each requires the other.
-  uint64_t bump_revision = 0;
+  // Adds to the revision and marks the result as compacted. As in etcdutl, a number above 0 and
+  // mark_compacted require each other. Empty: kDefaultRevisionBump, or 0 for a standby.
+  std::optional<uint64_t> bump_revision{};
   bool mark_compacted = false;
   // Accepts a wrong or missing SHA-256, and gaps in the history.
   bool skip_hash_check = false;
@@ -56,6 +58,7 @@ struct RestoreOptions {
 struct Restored {
   std::string file;  // that was read
   int64_t revision = 0;
+  uint64_t bump = 0;  // what was added to the snapshot's revision
   uint64_t keys = 0;
   uint64_t members = 0, member_id = 0, cluster_id = 0;
 };
@@ -68,8 +71,8 @@ struct Restored {
 plugin::Status restore(const RestoreEnvironment& environment, const NodeOptions& node,
                        const RestoreOptions& options, Restored* out);
 
-// Whether restore() made the node's data from a file with the same contents, and with the same bump. If the
-// file is gone: whether from the same path. Writes nothing.
+// Whether restore() made the node's data from a file with the same contents, and with the same bump, where
+// none counts as 0. If the file is gone: whether from the same path. Writes nothing.
 bool was_restored_from(const RestoreEnvironment& environment, const NodeOptions& node,
                        const RestoreOptions& options);
 
@@ -84,9 +87,9 @@ plugin::Status import_etcd(const RestoreEnvironment& environment, const NodeOpti
 // files were copied over its data, or if etcd has taken writes there. Writes nothing.
 plugin::Status check_restored_directory(FileSystem& files, const NodeOptions& node);
 
-// For every start, after an import or check_restored_directory(). Keeps etcd's member/snap/db from passing
-// for a current database: renames it if `snapshot restore` wrote it, and otherwise warns. Failures are
-// logged. `log` may be null.
+// For every start, once the member has opened and before it serves. Moves an imported member's files of etcd
+// aside, so that etcd refuses the directory and member/snap/db is gone. Failures are logged. `log` may be
+// null.
 void mark_stale_files(FileSystem& files, Log* log, const NodeOptions& node);
 
 }  // namespace quorate

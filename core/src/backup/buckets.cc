@@ -27,9 +27,8 @@ constexpr char kScheduledCompaction[] = "scheduledCompactRev", kFinishedCompacti
                kAuthEnabled[] = "authEnabled", kAuthRevision[] = "authRevision";
 
 // The store's state records (docs/formats.md).
-constexpr std::string_view kLeaseRecord = "lease/", kAlarmRecord = "alarm/", kMemberRecord = "member/",
-                           kRemovedRecord = "removed/", kClusterVersionRecord = "cluster_version",
-                           kStandbyRecord = "standby";
+constexpr std::string_view kLeaseRecord = "lease/", kMemberRecord = "member/", kRemovedRecord = "removed/",
+                           kClusterVersionRecord = "cluster_version", kStandbyRecord = "standby";
 using auth::kRoleRecord;
 using auth::kUserRecord;
 

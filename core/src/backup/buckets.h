@@ -16,6 +16,8 @@ inline constexpr std::string_view kKeyBucket = "key";
 inline constexpr std::string_view kMembersBucket = "members";
 // State records that etcd has no bucket for. etcd ignores it.
 inline constexpr std::string_view kOwnBucket = "quorate";
+// Followed by the member's ID in hexadecimal, a slash and the alarm's type.
+inline constexpr std::string_view kAlarmRecord = "alarm/";
 
 struct Member {
   uint64_t id = 0;

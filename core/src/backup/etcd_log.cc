@@ -60,20 +60,6 @@ bool writes_v2_key(std::string_view request) {
 }
 
 // "<sequence>-<index>.wal", in order.
-std::vector<std::string> segments_in(FileSystem& files, const std::string& directory) {
-  struct Sink final : plugin::NameSink {
-    void name(plugin::ByteView bytes) noexcept override {
-      const std::string_view text = mvcc::chars_of(bytes);
-      if (text.size() == 37 && text[16] == '-' && text.ends_with(".wal")) names.emplace_back(text);
-    }
-    std::vector<std::string> names;
-  } sink;
-  (void)files.list(directory.c_str(), &sink);
-  std::sort(sink.names.begin(), sink.names.end());
-  for (std::string& name : sink.names) name.insert(0, directory + "/");
-  return sink.names;
-}
-
 Status read_exactly(File& file, uint64_t offset, uint64_t size, std::string* out) {
   out->resize(size);
   uint64_t got = 0;
@@ -405,19 +391,29 @@ class Evaluation {
 
 }  // namespace
 
-bool has_etcd_log(FileSystem& files, const std::string& directory) {
-  return !segments_in(files, directory).empty();
+std::vector<std::string> etcd_log_segments(FileSystem& files, const std::string& directory) {
+  struct Sink final : plugin::NameSink {
+    void name(plugin::ByteView bytes) noexcept override {
+      const std::string_view text = mvcc::chars_of(bytes);
+      if (text.size() == 37 && text[16] == '-' && text.ends_with(".wal")) names.emplace_back(text);
+    }
+    std::vector<std::string> names;
+  } sink;
+  (void)files.list(directory.c_str(), &sink);
+  std::sort(sink.names.begin(), sink.names.end());
+  for (std::string& name : sink.names) name.insert(0, directory + "/");
+  return sink.names;
 }
 
 Status lock_etcd_log(FileSystem& files, const std::string& directory, plugin::Ref<File>* lock) {
-  const std::vector<std::string> segments = segments_in(files, directory);
+  const std::vector<std::string> segments = etcd_log_segments(files, directory);
   if (segments.empty() || files.lock(segments.back().c_str(), lock->out()).code() != Code::kBusy) return {};
   return {Code::kBusy, "etcd is running on it (" + segments.back() + " is locked); stop etcd first"};
 }
 
 Status read_etcd_log(FileSystem& files, const std::string& wal_directory, const std::string& snap_directory,
                      const BoltReader& database, uint64_t applied, EtcdLog* out) {
-  const std::vector<std::string> segments = segments_in(files, wal_directory);
+  const std::vector<std::string> segments = etcd_log_segments(files, wal_directory);
   if (segments.empty())
     return {Code::kNotFound,
             "etcd's log is not in " + wal_directory + " (name its directory with --wal-dir)"};

@@ -25,8 +25,8 @@ struct EtcdLog {
   std::vector<std::string> unapplied;  // the requests of those entries otherwise
 };
 
-// Whether the directory has a segment of etcd's log.
-bool has_etcd_log(FileSystem& files, const std::string& directory);
+// The paths of the segments of etcd's log in the directory, oldest first.
+std::vector<std::string> etcd_log_segments(FileSystem& files, const std::string& directory);
 
 // Takes the lock that a running etcd holds on its log. Errors: busy. Other failures leave *lock null.
 plugin::Status lock_etcd_log(FileSystem& files, const std::string& directory, plugin::Ref<File>* lock);

@@ -122,8 +122,10 @@ spec:
             {{- with (.Values.restore).from }}
             - {{ printf "--restore-from=%s" . | quote }}
             {{- end }}
-            {{- with (.Values.restore).bumpRevision }}
-            - --bump-revision={{ int64 . }}
+            {{- if not (kindIs "invalid" (.Values.restore).bumpRevision) }}
+            - --bump-revision={{ int64 .Values.restore.bumpRevision }}
+            {{- end }}
+            {{- if (.Values.restore).bumpRevision }}
             - --mark-compacted
             {{- end }}
             {{- if (.Values.restore).skipHashCheck }}

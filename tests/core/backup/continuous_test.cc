@@ -45,7 +45,7 @@ TEST_F(Continuous, RandomRevisionsAreRestoredInEveryField) {
 
   const auto& [revision, keys] = *std::next(recorded.begin(), 12);
   ASSERT_EQ(restore({"--revision=" + to_string(revision)}).code, 0);
-  Server server(quorate(), {.flags = {"--restore-from=" + output_}});
+  Server server(quorate(), {.flags = {"--restore-from=" + output_, "--bump-revision=0"}});
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_TRUE(keys_of(*connect({server.endpoint()}).get(KeyRange::prefix(""), {.revision = revision})) ==
               keys);

@@ -202,6 +202,7 @@ struct Machine {
   }
   Status restore(const std::string& bytes, RestoreOptions options = {}) {
     put(options.path = "/backup.db", bytes);
+    options.bump_revision = options.bump_revision.value_or(0);
     return quorate::restore(environment, node, options, &restored);
   }
   Status import() { return import_etcd(environment, node, &restored); }
@@ -469,7 +470,7 @@ TEST(Restore, FindsTheDatabaseInADirectory) {
     Machine machine;
     machine.put_all("/etcd", recorded_files("stopped"));
     machine.put("/backups/monday.db", read_text(recorded() / "snapshot.db"));
-    ASSERT_TRUE(is_ok(restore(machine.environment, machine.node, {path}, &machine.restored))) << path;
+    ASSERT_TRUE(is_ok(restore(machine.environment, machine.node, {path, 0}, &machine.restored))) << path;
     EXPECT_EQ(machine.restored.revision, 44) << path;
   }
 }
@@ -478,9 +479,12 @@ TEST(Restore, RefusesADirectoryOfQuoratesWithADatabaseThatEtcdLeft) {
   Machine machine;
   ASSERT_TRUE(is_ok(machine.restore(read_text(recorded() / "snapshot.db"))));
   machine.put("/new/member/snap/db", bolt_file({{"key", {}}, {"meta", {}}}));
-  EXPECT_TRUE(is_ok(machine.prepare()));
   machine.node.data_directory = "/other";
   EXPECT_TRUE(fails(restore(machine.environment, machine.node, {"/new"}, &machine.restored), "is Quorate's"));
+  machine.node.data_directory = "/new";
+  EXPECT_TRUE(is_ok(machine.prepare()));
+  EXPECT_FALSE(machine.files.exists("/new/member/snap/db") ||
+               machine.files.exists("/new/member/wal/not-for-etcd.wal"));
 }
 
 TEST(Restore, RecognizesItsSourceByContents) {
@@ -546,22 +550,34 @@ TEST(Start, RefusesEtcdsFilesThatWereCopiedOverAnyKindOfDirectory) {
   }
 }
 
-TEST(Import, LeavesNoStaleDatabaseOfEtcdutlsAfterACrashAtAnyPoint) {
-  for (uint64_t nth = 1;; ++nth) {
-    SCOPED_TRACE("operation " + std::to_string(nth));
-    Machine machine;
-    machine.put_all("/new", recorded_files("bumped"));
-    ASSERT_TRUE(is_ok(machine.import()));
-    machine.files.fail_power_at(nth);
-    mark_stale_files(machine.files, nullptr, machine.node);
-    const bool crashed = machine.files.power_failed();
-    machine.files.power_cut(PowerCut::random(nth));
-    machine.files.fail_power_at(0);
-    ASSERT_TRUE(is_ok(machine.prepare()));
-    ASSERT_FALSE(machine.files.exists("/new/member/snap/db"));
-    ASSERT_TRUE(machine.files.exists("/new/member/snap/db.imported"));
-    ASSERT_TRUE(is_ok(machine.open()));
-    if (!crashed) return;
+TEST(Import, MovesEtcdsFilesAsideWholeAfterACrashAtAnyPoint) {
+  for (const char* origin : {"bumped", "stopped"}) {
+    bool crashed = true;
+    for (uint64_t nth = 1; crashed; ++nth) {
+      SCOPED_TRACE(std::string(origin) + ", operation " + std::to_string(nth));
+      Machine machine;
+      machine.put_all("/new", recorded_files(origin));
+      ASSERT_TRUE(is_ok(machine.import()));
+      machine.files.fail_power_at(nth);
+      mark_stale_files(machine.files, nullptr, machine.node);
+      crashed = machine.files.power_failed();
+      machine.files.power_cut(PowerCut::random(nth));
+      machine.files.fail_power_at(0);
+      const std::vector<std::string> names = machine.files.names("/new/member/wal");
+      ASSERT_TRUE(std::ranges::any_of(names, [](const std::string& name) { return name.ends_with(".wal"); }))
+          << "etcd would erase the directory";
+      ASSERT_TRUE(is_ok(machine.prepare()));
+      for (const auto& [name, bytes] : recorded_files(origin)) {
+        const bool is_log = name.ends_with(".wal");
+        if (!is_log && name != "member/snap/db") continue;
+        ASSERT_FALSE(machine.files.exists("/new/" + name));
+        const std::string aside =
+            is_log ? "member/wal/before-import" + name.substr(name.rfind('/')) : name + ".imported";
+        ASSERT_TRUE(machine.files.get("/new/" + aside) == bytes) << aside;
+      }
+      ASSERT_TRUE(machine.files.exists("/new/member/wal/not-for-etcd.wal"));
+      ASSERT_TRUE(is_ok(machine.open()));
+    }
   }
 }
 
@@ -625,7 +641,7 @@ void crash_everywhere(const std::string& engine, bool import, const std::string&
     machine.put("/backup.db", snapshot);
     const auto attempt = [&] {
       return import ? machine.import()
-                    : restore(machine.environment, machine.node, {"/backup.db"}, &machine.restored);
+                    : restore(machine.environment, machine.node, {"/backup.db", 0}, &machine.restored);
     };
     machine.files.fail_power_at(nth);
     const bool succeeded = attempt().ok(), crashed = machine.files.power_failed();

@@ -25,6 +25,7 @@ namespace fs = std::filesystem;
 using Words = std::vector<std::string>;
 
 constexpr int64_t kCompacted = 10;
+constexpr char kNoBump[] = "--bump-revision=0";
 constexpr char kQuoratectl[] = QUORATE_BINARY_DIR "/bin/quoratectl";
 
 const ServerKind& etcd() { return etcd_371().binary.empty() ? etcd_34() : etcd_371(); }
@@ -160,8 +161,15 @@ void restore_with_etcd(const std::string& file, const Server& server) {
 std::string etcd_files(const std::string& directory) {
   return output_of(
       {find_program("sh"), "-c",
-       R"(find "$0" -type f ! -path '*/member/quorate/*' ! -name identity -exec cksum {} + | sort)",
+       R"(find "$0" -type f ! -path '*/member/quorate/*' ! -name identity ! -name 'not-for-*' -exec cksum {} + | sort)",
        directory});
+}
+
+// The commands that an import logs.
+std::string way_back_in(const std::string& log) {
+  constexpr std::string_view kField = R"("to-go-back":")";
+  const size_t begin = log.find(kField) + kField.size();
+  return contains(log, std::string(kField)) ? log.substr(begin, log.find('"', begin) - begin) : "false";
 }
 
 class Backup : public testing::Test {
@@ -226,7 +234,7 @@ TEST_P(BackupOfEngine, MovesFromEtcdAndBackUnderLoad) {
   writer.reset();
 
   Server ours(quorate(),
-              {.flags = {"--restore-from", file_}, .engine = std::string("storage-") + GetParam()});
+              {.flags = {"--restore-from", file_, kNoBump}, .engine = std::string("storage-") + GetParam()});
   ASSERT_TRUE(ours.start()) << ours.log();
   EXPECT_TRUE(contains(ours.log(), R"("phase":"loading")")) << ours.log();
   EXPECT_EQ(state_of(ours), state_of(first, revision));
@@ -313,12 +321,12 @@ TEST_F(Backup, ThreeMembersAreSavedDestroyedAndRestoredInBothWays) {
       if (with_etcd)
         restore_with_etcd(file_, cluster[i]);
       else
-        cluster[i].setup().flags.push_back("--restore-from=" + file_);
+        cluster[i].setup().flags.insert(cluster[i].setup().flags.end(), {"--restore-from=" + file_, kNoBump});
     }
     ASSERT_TRUE(cluster.start()) << cluster.log();
     for (size_t i = 0; i < cluster.size(); ++i) {
       EXPECT_EQ(state_of(cluster[i]), state);
-      if (!with_etcd) cluster[i].setup().flags.pop_back();
+      if (!with_etcd) cluster[i].setup().flags.resize(cluster[i].setup().flags.size() - 2);
     }
     EXPECT_EQ(ctl(cluster[2], {"member", "list"}), members);
     EXPECT_EQ(cluster_id() == id_of_empty_members, with_etcd)
@@ -359,6 +367,7 @@ TEST_F(Backup, AStoppedEtcdIsServedInPlaceAndStartsAgain) {
   EXPECT_TRUE(contains(dry_run(server).err, "the dry run succeeded"));
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_TRUE(contains(server.log(), "To go back")) << server.log();
+  const std::string way_back = way_back_in(server.log());
   EXPECT_EQ(state_of(server), state);
   EXPECT_EQ(ctl(server, {"member", "list"}), members);
   EXPECT_EQ(identity_of(server.connect()).cluster, identity.cluster);
@@ -366,22 +375,24 @@ TEST_F(Backup, AStoppedEtcdIsServedInPlaceAndStartsAgain) {
   server.kill9();
   output_of({quorate().binary, "migrate", "--to=leveldb", "--data-dir", server.data_dir()});
   server.setup().engine = "storage-leveldb";
-  EXPECT_EQ(etcd_files(server.data_dir()), files);
+  const std::string database = server.data_dir() + "/member/snap/db";
+  EXPECT_FALSE(fs::exists(database)) << "a job would copy it as a backup";
 
-  // An etcd that only reads in between does no harm.
+  // An etcd that starts by mistake serves nothing, and the empty database that it leaves goes too.
   program_ = etcd();
-  ASSERT_TRUE(server.start()) << server.log();
-  EXPECT_EQ(state_of(server), state);
-  server.stop();
+  EXPECT_FALSE(server.start()) << server.log();
   program_ = quorate();
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_EQ(ctl(server, {"get", "ours"}), "ours\n1\n");
-  EXPECT_TRUE(contains(server.log(), "a copy of it is not a backup")) << server.log();
+  EXPECT_FALSE(fs::exists(database));
   EXPECT_EQ(server.stop(), 0);
 
-  // One that takes a write does: neither side's data may be dropped in silence.
+  // After the way back, neither side's data may be dropped in silence.
+  output_of({find_program("sh"), "-ec", way_back});
+  EXPECT_EQ(etcd_files(server.data_dir()), files);
   program_ = etcd();
   ASSERT_TRUE(server.start()) << server.log();
+  EXPECT_EQ(state_of(server), state);
   ctl(server, {"put", "theirs", "1"});
   server.stop();
   program_ = quorate();
@@ -389,6 +400,53 @@ TEST_F(Backup, AStoppedEtcdIsServedInPlaceAndStartsAgain) {
   fs::remove_all(server.data_dir() + "/member/snap");
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_EQ(ctl(server, {"get", "ours"}), "ours\n1\n");
+}
+
+TEST_F(Backup, AFailedStartLeavesEtcdsFilesAndEtcdNeverErasesOurLog) {
+  Server server(program_, {.flags = {"--wal-dir", folder_ / "wal"}});
+  ASSERT_TRUE(server.start()) << server.log();
+  ctl(server, {"put", "k", "imported"});
+  server.stop();
+  Server other(quorate());
+  ASSERT_TRUE(other.start()) << other.log();
+  program_ = quorate();
+  server.setup().flags.push_back("--listen-peer-urls=" + other.peer_url());
+  EXPECT_FALSE(server.start()) << "the address is in use";
+  server.setup().flags.pop_back();
+  program_ = etcd();
+  ASSERT_TRUE(server.start()) << server.log();
+  server.stop();
+
+  program_ = quorate();
+  ASSERT_TRUE(server.start()) << server.log();
+  ctl(server, {"put", "k", "ours"});
+  EXPECT_EQ(server.stop(), 0);
+  output_of({find_program("sh"), "-c", R"(rm -rf "$0"/member/snap "$1"/before-import "$1"/0*.wal)",
+             server.data_dir(), folder_ / "wal"});
+  program_ = etcd();
+  EXPECT_FALSE(server.start()) << server.log();
+  program_ = quorate();
+  ASSERT_TRUE(server.start()) << server.log();
+  EXPECT_EQ(ctl(server, {"get", "k"}), "k\nours\n");
+}
+
+TEST_F(Backup, EmptyFoundersGetTheDataOfOneThatEtcdutlHasRestored) {
+  Server source(quorate());
+  ASSERT_TRUE(source.start()) << source.log();
+  ctl(source, {"put", "restored", "1"});
+  save(source);
+  Cluster cluster(quorate(), std::vector<ServerSetup>(3));
+  restore_with_etcd(file_, cluster[0]);
+  for (const size_t i : {1, 2}) cluster[i].launch();
+  ASSERT_TRUE(wait_until(Millis(60000), [&] {
+    return contains(cluster[1].log(), "missing-founders") || contains(cluster[1].log(), "ready to serve");
+  }));
+  ASSERT_TRUE(contains(cluster[1].log(), cluster.name(0) + "=" + cluster[0].peer_url() + "\"]"))
+      << cluster.log();
+  ASSERT_TRUE(cluster.restart(0)) << cluster.log();
+  ctl(cluster[1], {"put", "later", "2"});
+  for (size_t i = 0; i < 3; ++i)
+    EXPECT_EQ(ctl(cluster[i], {"get", "", "--prefix"}), "later\n2\nrestored\n1\n");
 }
 
 TEST_F(Backup, ARestoreThatIsCopiedOverTheDataIsRefused) {
@@ -442,7 +500,7 @@ TEST_F(Backup, AMemberThatOnceJoinedRestoresWithItsUsualFlags) {
   save(first);
   const Ended checked = dry_run(server);
   EXPECT_EQ(checked.code, 0);
-  EXPECT_TRUE(contains(checked.err, R"("revision":"2","keys":"1")")) << checked.err;
+  EXPECT_TRUE(contains(checked.err, R"("revision":"1000000002","keys":"1")")) << checked.err;
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_EQ(ctl(server, {"get", "k"}), "k\nv\n");
   EXPECT_EQ(server.stop(), 0);  // a running member changes its own files
@@ -548,7 +606,7 @@ TEST_F(Backup, AMemberOfAnEtcdClusterIsRefusedAndItsDirectoryCanBeRestored) {
   const std::string state = state_of(cluster[0]), database = cluster[0].data_dir() + "/member/snap/db";
   save(cluster[0]);
   ctl(cluster[0], {"put", "late", "1"});
-  Server ours(quorate(), {.flags = {"--restore-from", cluster[0].data_dir()}});
+  Server ours(quorate(), {.flags = {kNoBump, "--restore-from", cluster[0].data_dir()}});
   expect_refusal(ours, {"etcd is running"});
   cluster[1].kill9();
   cluster[0].kill9();

@@ -288,7 +288,7 @@ class Procedures:
         assert "kvs" not in late and int(late["header"]["revision"]) > 10**9 + revision, late
         assert b"compacted" in self.in_pod(0, "get", "key", f"--rev={revision}").stderr
         self.change(extraVolumes=[], extraVolumeMounts=[],
-                    restore={"from": "", "bumpRevision": 0, "skipHashCheck": False})
+                    restore={"from": "", "bumpRevision": None, "skipHashCheck": False})
         self.check("clearing the restore's values")
 
     def parent(self):

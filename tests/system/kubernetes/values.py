@@ -194,6 +194,13 @@ class Values(unittest.TestCase):
         self.assertNotIn("--leader-priorities", " ".join(Rendered({}).server["command"]))
         self.assertIn("leaderPriorities", helm_template({"leaderPriorities": [10]}).stderr)
 
+    def test_a_restore_gets_the_bump_that_is_given_even_if_it_is_0(self):
+        for restore, flags in (({}, []), ({"bumpRevision": None}, []), ({"bumpRevision": 0}, ["--bump-revision=0"]),
+                               ({"bumpRevision": 10**10}, ["--bump-revision=10000000000", "--mark-compacted"])):
+            server = Rendered({"restore": restore}).server
+            words = [*server["command"], *server.get("args", [])]
+            self.assertEqual([word for word in words if word.startswith(("--bump-", "--mark-"))], flags)
+
     def test_a_survivor_needs_a_volume(self):
         values = {"recovery": {"survivor": 0}, "storage": {"enabled": False}}
         self.assertIn("save a snapshot instead", helm_template(values).stderr)

@@ -247,6 +247,12 @@ class Plans(Case):
         self.statuses["main"].members[1]["state"] = "up"
         self.assertEqual(self.plan().refusals, [])
 
+    def test_a_restore_raises_the_revision_unless_0_is_given(self):
+        for given, bump, mark in (("", "1000000000", "true"), ("0", "0", None), ("7", "7", "true")):
+            plan = self.plan(plan_restore, snapshot=__file__, bump_revision=given, consent="main")
+            flags = plan.steps["n1"].first_start
+            self.assertEqual((flags["QUORATE_BUMP_REVISION"], flags.get("QUORATE_MARK_COMPACTED")), (bump, mark))
+
     def test_a_repeated_restore_keeps_what_it_has_restored(self):
         request = {"snapshot": __file__, "bump_revision": "0", "consent": "main"}
         entry = self.plan(plan_restore, **request).restore

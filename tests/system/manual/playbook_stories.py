@@ -253,7 +253,7 @@ class FirstYears(Story):
                       quoratectl del /app/kept; head -c 20000 backup.db >damaged.db""")
         restore, before = page(PLAYBOOK + "restore.yml").replace("=main", "=home"), processes(self.members)
         site.fails("would stop.*quorate_consent=home", restore.replace("-e quorate_consent=home", ""))
-        site.fails("quorate_bump_revision=0", restore.replace("-e quorate_bump_revision=1000000000", ""))
+        site.fails("no whole number", restore.replace("backup.db", "backup.db -e quorate_bump_revision=1e9"))
         site.fails("would not start", restore.replace("backup.db", "damaged.db"))
         assert before == processes(self.members)
         site.interrupt(lambda: any(len(old_data(one)) == 2 and has_data(one) for one in self.members), restore)

@@ -243,8 +243,8 @@ double Cluster::start_from(const std::string& snapshot, uint64_t timeout_ns) {
       output_of({tool, "snapshot", "restore", snapshot, format("--name=m%zu", i), "--data-dir=" + member.data,
                  "--initial-cluster=" + peers_, "--initial-advertise-peer-urls=" + member.peer_url},
                 directory_.path(), timeout_ns);
-    else
-      member.argv.push_back("--restore-from=" + snapshot);
+    else  // a bump would compact only our store
+      member.argv.insert(member.argv.end(), {"--restore-from=" + snapshot, "--bump-revision=0"});
   }
   start(timeout_ns);
   return to_seconds(now_ns() - began);

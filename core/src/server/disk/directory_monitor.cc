@@ -29,12 +29,13 @@ void DirectoryMonitor::on_result(const plugin::Status& status) {
     log_warn(runtime_.log, "the data directory is back; this member stores writes again");
     return on_change_({});
   }
-  const std::string error = std::string("the data directory is gone: ") + status.text() +
-                            "; this member stores no writes. If it was moved by mistake, move it back. If "
-                            "only the file `lock` was deleted, a restart is enough. If more "
-                            "was deleted or overwritten, run "
-                            "`quoratectl snapshot save` on every member before you stop any, and restore the "
-                            "file with the highest revision: open files may be the only copy";
+  const std::string error =
+      std::string("the data directory is gone: ") + status.text() +
+      "; this member stores no writes. If it was moved by mistake, move it back. If "
+      "only the file `lock` was deleted, a restart is enough. If more "
+      "was deleted or overwritten, run "
+      "`quoratectl snapshot save --allow-stale` on every member before you stop any, and restore the "
+      "file with the highest revision: open files may be the only copy";
   log_error(runtime_.log, error);
   on_change_(error);
 }

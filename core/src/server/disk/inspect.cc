@@ -102,7 +102,8 @@ plugin::Status list_paths_to_copy(FileSystem& files, const DirectoryInfo& member
   };
   plugin::Status status;
   for (const std::string& name : server::list_names(files, member.member_directory, &status)) {
-    if (server::DataDir::is_engine(name) || name == server::kIdentity || is_quarantined(name))
+    if (server::DataDir::is_engine(name) || name == server::kIdentity || name == server::kRestoreNote ||
+        is_quarantined(name))
       out->push_back({member.member_directory + "/" + name, copy.member_directory + "/" + name});
   }
   if (!status.ok()) return status;

@@ -2,6 +2,7 @@
 
 #include "base/crc32c.h"
 #include "server/disk/data_dir.h"
+#include "server/disk/origin.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -81,7 +82,14 @@ Status check_own_log(FileSystem& files, const std::string& member_directory, con
                      const wal::Metadata& log) {
   const std::string path = member_directory + "/" + std::string(kIdentity);
   LogNote kept;
-  if (!read_note(files, path, &kept).ok() || kept.metadata.node_id == log.node_id) return {};
+  const Status read = read_note(files, path, &kept);
+  if (!read.ok() && was_restored_with_other_log(files, member_directory, log.node_id))
+    return Status(Code::kIncompatible,
+                  "the write-ahead log in " + wal_directory + " is not the one that the restore of " +
+                      member_directory +
+                      " made: start with the --wal-dir that the restore had, or move this log away and "
+                      "restore again with this --wal-dir");
+  if (!read.ok() || kept.metadata.node_id == log.node_id) return {};
   return Status(Code::kIncompatible,
                 "the write-ahead log in " + wal_directory + " belongs to another member than " + path +
                     ", whose log was in " +

@@ -57,7 +57,8 @@ plugin::Status write_note(FileSystem& files, const std::string& path, const LogN
 plugin::Status read_note(FileSystem& files, const std::string& path, LogNote* out);
 
 // incompatible: the record in the member's directory is whole, and is of another log than the one that was
-// read. Its entries would be applied to a state that they do not follow.
+// read; before the first start, the note of a restore stands in for it. The entries would be applied to a
+// state that they do not follow.
 plugin::Status check_own_log(FileSystem& files, const std::string& member_directory,
                              const std::string& wal_directory, const wal::Metadata& log);
 

@@ -1,6 +1,8 @@
 #include "server/disk/member_check.h"
 
+#include "api/ids.h"
 #include "server/disk/log_repair.h"
+#include "server/disk/origin.h"
 #include "snapshot/receiver.h"
 #include "telemetry/log.h"
 #include "wal/recovery.h"
@@ -39,11 +41,26 @@ Status naming_engine(const Status& status, const DataDir& directory, const wal::
                              directory.path(log.base.directory) + ": " + status.text()};
 }
 
+// A member makes its engine's directory before its log, so an empty data directory has never had this one.
+Status check_log_has_member(FileSystem& files, const DataDir& directory, const wal::Recovered& log) {
+  const std::string& member = directory.member_directory();
+  if (directory.wal_directory() == directory.path("wal") || has_own_data(files, member) ||
+      !is_missing(files, directory.path(kIdentity)))
+    return {};
+  return {Code::kIncompatible,
+          "--wal-dir " + directory.wal_directory() + " holds the log of member " +
+              api::to_hex(log.metadata.member.value) + ", and " + member +
+              " has none of its data. Check --data-dir, and that its disk is mounted. A new member needs an "
+              "empty --wal-dir. If this is that member and its data is lost, create the empty directory " +
+              directory.path(log.base.directory) + " to rebuild it"};
+}
+
 Status judge_log(const Status& read, FileSystem& files, const DataDir& directory, const wal::Recovered& log) {
   if (const auto& damage = log.corruption)
     return {Code::kCorruption, "the write-ahead log is damaged: " + describe({damage->file, damage->offset}) +
                                    ": " + damage->what};
   if (!read.ok()) return read;
+  if (Status s = check_log_has_member(files, directory, log); !s.ok()) return s;
   return check_own_log(files, directory.member_directory(), directory.wal_directory(), log.metadata);
 }
 
@@ -59,9 +76,9 @@ Status read_checked_log(const Runtime& runtime, const DataDir& directory, const 
                               describe(copy) + "; check the disk");
   if (log->torn_tail)
     log_warn(runtime.log,
-             "dropped the incomplete last batch of the write-ahead log, as a power cut during a write leaves "
-             "it: " +
-                 describe(*log->torn_tail));
+             "dropped the incomplete last batch of the write-ahead log: " + describe(*log->torn_tail) +
+                 ". A power cut or crash during a write leaves one, and then nothing acknowledged is lost. "
+                 "After a clean stop it means damage: check the disk");
   return {};
 }
 

@@ -18,6 +18,8 @@ using plugin::Status;
 constexpr uint64_t kMaxNoteBytes = 8192;
 constexpr uint64_t kMaxFoundingMembers = 1000;
 constexpr char kRetiredSuffix[] = ".imported";
+// In etcd's log directory. etcd finds no segment behind the marker's name, and so refuses to start.
+constexpr char kRetiredLog[] = "/before-import", kEtcdMarker[] = "/not-for-etcd.wal";
 
 std::string hex(std::string_view bytes) {
   constexpr char kDigits[] = "0123456789abcdef";
@@ -68,13 +70,8 @@ bool holds_nothing(FileSystem& files, const std::string& path) {
          summary.applied == 0 && summary.revision == 1 && records.empty();
 }
 
-enum class EtcdFiles {
-  kChanged,   // since the import: etcd took writes, or other files were put there
-  kInPlace,   // as imported; etcd has run on them, so they are the way back
-  kRestored,  // as imported, and as `snapshot restore` wrote them
-};
-
-EtcdFiles compare_with_import(FileSystem& files, const NodeOptions& node, const std::string& note) {
+// False: etcd has taken writes since the import, or other files were put there.
+bool is_as_imported(FileSystem& files, const NodeOptions& node, const std::string& note) {
   char* rest = nullptr;
   const uint64_t transaction = std::strtoull(note.c_str(), &rest, 10);
   const uint64_t last_index = std::strtoull(rest, &rest, 10);
@@ -83,27 +80,24 @@ EtcdFiles compare_with_import(FileSystem& files, const NodeOptions& node, const 
   if (!database.open(files, etcd_database(node)).ok() ||
       !backup::read_state_records(database.bolt(), &records).ok() ||
       rest != " " + fingerprint(database, records))
-    return EtcdFiles::kChanged;
+    return false;
   // Every start of etcd commits a transaction. A snapshot that was put in place has an older one. So has
   // the result of `etcdutl defrag`, but that has no digest, and is past its only member's founding entry.
   const bool untouched = database.bolt().transaction() == transaction;
   const bool rewritten = database.bolt().transaction() < transaction;
-  if (rewritten && (database.has_digest() || database.summary().applied <= 1)) return EtcdFiles::kChanged;
+  if (rewritten && (database.has_digest() || database.summary().applied <= 1)) return false;
   // A restored database is at the index of its last founding member. This spares most starts a long log.
-  if (untouched && database.summary().applied > kMaxFoundingMembers) return EtcdFiles::kInPlace;
+  if (untouched && database.summary().applied > kMaxFoundingMembers) return true;
   backup::EtcdLog log;
   const Status status =
       backup::read_etcd_log(files, etcd_log_directory(node), parent_of(etcd_database(node)), database.bolt(),
                             std::max(last_index, database.summary().applied), &log);
-  if (!status.ok())
-    return (untouched || rewritten) && status.code() == Code::kNotFound ? EtcdFiles::kInPlace
-                                                                        : EtcdFiles::kChanged;
-  if (log.freshly_restored)
-    return untouched && log.last_index == last_index ? EtcdFiles::kRestored : EtcdFiles::kChanged;
+  if (!status.ok()) return (untouched || rewritten) && status.code() == Code::kNotFound;
+  if (log.freshly_restored) return untouched && log.last_index == last_index;
   bool depends_on_keys = false;  // which are not at hand here
   const bool ahead =
       backup::is_ahead(log, records, [&](const auto&, const auto&) { depends_on_keys = true; });
-  return ahead || depends_on_keys || log.has_v2_keys ? EtcdFiles::kChanged : EtcdFiles::kInPlace;
+  return !ahead && !depends_on_keys && !log.has_v2_keys;
 }
 
 // Two members' files in one directory, as `cp -a restored/member data/` leaves them.
@@ -112,9 +106,8 @@ Status check_single_member(FileSystem& files, const NodeOptions& node) {
   LogNote identity;
   const bool mixed = is_directory(files, imported_directory(node))
                          ? has_name(files, member, DataDir::is_engine)
-                         : !note.empty() &&
-                               read_note(files, member + "/" + std::string(kIdentity), &identity).ok() &&
-                               !note.ends_with(" " + hex(identity.metadata.node_id));
+                         : read_note(files, member + "/" + std::string(kIdentity), &identity).ok() &&
+                               was_restored_with_other_log(files, member, identity.metadata.node_id);
   if (mixed) {
     return {Code::kIncompatible, member +
                                      " holds the files of two members: a restored directory was copied over "
@@ -156,27 +149,66 @@ Status write_placeholder(FileSystem& files, const NodeOptions& node) {
   });
 }
 
-Status retire_database(FileSystem& files, Log* log, const NodeOptions& node) {
-  const std::string database = etcd_database(node), retired = database + kRetiredSuffix;
-  if (Status s = files.rename(database.c_str(), retired.c_str()); !s.ok()) return s;
-  log_warn(log,
-           "renamed the restored database, which gets no writes after its import; it can be deleted. Back up "
-           "with `etcdctl snapshot save`",
-           {{"file", retired}, {"quorate-data", imported_directory(node)}});
-  return files.sync_dir(parent_of(database).c_str());
-}
-
-Status mark_imported(FileSystem& files, Log* log, const NodeOptions& node) {
-  if (Status s = write_placeholder(files, node); !s.ok()) return s;
-  const std::string imported = imported_directory(node), note = read_origin(files, imported, kImportNote);
+// It goes before the log, because is_as_imported() would take half a log for changed data.
+Status retire_database(FileSystem& files, const NodeOptions& node, bool* has_moved) {
+  const std::string database = etcd_database(node), imported = imported_directory(node);
+  const std::string note = read_origin(files, imported, kImportNote);
   if (note.empty()) return {};
-  if (is_file(files, etcd_database(node))) {
-    if (compare_with_import(files, node, note) != EtcdFiles::kRestored) return {};
-    if (Status s = retire_database(files, log, node); !s.ok()) return s;
+  if (is_file(files, database)) {
+    if (!is_as_imported(files, node, note)) return refuse_etcd_files(node, true);
+    if (Status s = files.rename(database.c_str(), (database + kRetiredSuffix).c_str()); !s.ok()) return s;
+    *has_moved = true;
+    if (Status s = files.sync_dir(parent_of(database).c_str()); !s.ok()) return s;
   }
   // Without the note, any database that appears there is a new one, even with the same contents.
   if (Status s = files.remove((imported + "/" + kImportNote).c_str()); !s.ok()) return s;
   return files.sync_dir(imported.c_str());
+}
+
+// Without its database, etcd would replay its log. Without any *.wal file, it would found an empty cluster
+// and erase the directory, which may hold our log too. So the marker comes before the segments go.
+Status retire_log(FileSystem& files, const NodeOptions& node, bool* has_moved) {
+  const std::string directory = etcd_log_directory(node), retired = directory + kRetiredLog;
+  if (!is_file(files, directory + kEtcdMarker)) {
+    Status status = files.make_dir(directory.c_str());
+    if (status.ok()) status = files.sync_dir(parent_of(directory).c_str());
+    if (status.ok())
+      status =
+          replace_file(files, directory + kEtcdMarker, [](const std::string&, File&) { return Status(); });
+    if (!status.ok()) return status;
+  }
+  const std::vector<std::string> segments = backup::etcd_log_segments(files, directory);
+  if (segments.empty()) return {};
+  if (Status s = files.make_dir(retired.c_str()); !s.ok()) return s;
+  if (Status s = files.sync_dir(directory.c_str()); !s.ok()) return s;
+  for (const std::string& path : segments) {
+    if (Status s = files.rename(path.c_str(), (retired + path.substr(directory.size())).c_str()); !s.ok())
+      return s;
+    *has_moved = true;
+  }
+  if (Status s = files.sync_dir(retired.c_str()); !s.ok()) return s;
+  return files.sync_dir(directory.c_str());
+}
+
+Status mark_imported(FileSystem& files, Log* log, const NodeOptions& node) {
+  const std::string database = etcd_database(node), directory = etcd_log_directory(node);
+  plugin::Ref<File> lock;
+  bool has_moved = false;
+  Status status = write_placeholder(files, node);
+  if (status.ok()) status = backup::lock_etcd_log(files, directory, &lock);
+  if (status.ok()) status = retire_database(files, node, &has_moved);
+  if (status.ok()) status = retire_log(files, node, &has_moved);
+  if (!has_moved) return status;
+  log_warn(
+      log,
+      "moved etcd's files aside, so that etcd cannot start on them and no job copies them as a backup. "
+      "Back up with `etcdctl snapshot save`. To go back to the moment of the import, stop Quorate, run "
+      "the commands in `to-go-back`, and start etcd. To keep later writes, restore a snapshot with "
+      "etcd's tools instead",
+      {{"to-go-back", "mv " + shell_word(database + kRetiredSuffix) + " " + shell_word(database) + "; mv " +
+                          shell_word(directory + kRetiredLog) + "/*.wal " + shell_word(directory)},
+       {"quorate-data", imported_directory(node)}});
+  return status;
 }
 
 Status check_directory(FileSystem& files, const NodeOptions& node) {
@@ -191,24 +223,20 @@ Status check_directory(FileSystem& files, const NodeOptions& node) {
   if (Status s = backup::lock_etcd_log(files, etcd_log_directory(node), &lock); !s.ok())
     return {s.code(), node.data_directory + ": " + s.text()};
   const std::string note = read_origin(files, imported_directory(node), kImportNote);
-  const bool is_known = note.empty() ? holds_nothing(files, etcd_database(node))
-                                     : compare_with_import(files, node, note) != EtcdFiles::kChanged;
+  const bool is_known =
+      note.empty() ? holds_nothing(files, etcd_database(node)) : is_as_imported(files, node, note);
   return is_known ? Status() : refuse_etcd_files(node, is_directory(files, imported_directory(node)));
 }
 
 void mark_directory(FileSystem& files, Log* log, const NodeOptions& node) {
-  const Status status =
-      is_directory(files, imported_directory(node)) ? mark_imported(files, log, node) : Status();
+  Status status = is_directory(files, imported_directory(node)) ? mark_imported(files, log, node) : Status();
+  // A job would copy even the empty database that a refused etcd leaves.
+  const std::string database = etcd_database(node);
+  if (status.ok() && is_file(files, database) && holds_nothing(files, database))
+    status = files.remove(database.c_str());
   if (!status.ok())
-    log_warn(log, "cannot mark etcd's files as imported; the next start tries again",
+    log_warn(log, "cannot move etcd's files aside; do not start etcd on them. The next start tries again",
              {{"error", status.text()}});
-  if (!is_file(files, etcd_database(node))) return;
-  log_warn(
-      log,
-      "etcd's database in the data directory gets no writes, so a copy of it is not a backup. Back up with "
-      "`etcdctl snapshot save`, and then move member/snap out of the data directory unless etcd is to start "
-      "on it again",
-      {{"file", etcd_database(node)}});
 }
 
 }  // namespace
@@ -225,6 +253,12 @@ bool is_directory(FileSystem& files, const std::string& path) {
 
 std::string parent_of(const std::string& path) {
   return path.substr(0, std::max<size_t>(path.rfind('/'), 1));
+}
+
+std::string shell_word(const std::string& text) {
+  std::string out = "'";
+  for (char c : text) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
+  return out + "'";
 }
 
 std::string etcd_database(const NodeOptions& node) { return member_directory(node) + "/snap/db"; }
@@ -258,6 +292,11 @@ std::string restore_note(std::string_view digest, uint64_t bump_revision, std::s
 bool has_restore_note(FileSystem& files, const NodeOptions& node, std::string_view digest,
                       uint64_t bump_revision) {
   return restore_note_of(files, node).starts_with(restore_note(digest, bump_revision, ""));
+}
+
+bool was_restored_with_other_log(FileSystem& files, const std::string& member, std::string_view node_id) {
+  const std::string note = read_origin(files, member, kRestoreNote);
+  return !note.empty() && !note.ends_with(" " + hex(node_id));
 }
 
 bool has_restore_path(FileSystem& files, const NodeOptions& node, const std::string& path,

@@ -12,7 +12,7 @@
 
 namespace quorate::server {
 
-// Files in the member's directory. The first exists for as long as etcd's files are kept beside it.
+// Files in the member's directory. The first exists until etcd's database has been moved aside.
 inline constexpr char kImportNote[] = "imported";
 inline constexpr char kRestoreNote[] = "restored";
 inline constexpr char kRestorePathNote[] = "restored-from";
@@ -26,7 +26,10 @@ std::string restore_note(std::string_view digest, uint64_t bump_revision, std::s
 bool has_restore_note(FileSystem& files, const NodeOptions& node, std::string_view digest,
                       uint64_t bump_revision);
 
-// The same for a restore from this path, whatever it held.
+// Whether a restore made the member's directory, together with a log that has another node id.
+bool was_restored_with_other_log(FileSystem& files, const std::string& member, std::string_view node_id);
+
+// As has_restore_note(), for a restore from this path, whatever it held.
 bool has_restore_path(FileSystem& files, const NodeOptions& node, const std::string& path,
                       uint64_t bump_revision);
 
@@ -42,5 +45,7 @@ std::string etcd_log_directory(const NodeOptions& node);
 bool is_file(FileSystem& files, const std::string& path);
 bool is_directory(FileSystem& files, const std::string& path);
 std::string parent_of(const std::string& path);
+// Quotes a path for a command in a message.
+std::string shell_word(const std::string& text);
 
 }  // namespace quorate::server

@@ -3,6 +3,8 @@
 #include <new>
 
 #include "api/ids.h"
+#include "api/messages.h"
+#include "backup/buckets.h"
 #include "base/crc32c.h"
 #include "quorate/backup.h"
 #include "server/disk/data_dir.h"
@@ -24,6 +26,7 @@ using server::is_directory;
 using server::is_file;
 using server::NewMember;
 using server::parent_of;
+using server::shell_word;
 
 // The log position of a restored state, the same on all members. At a start, a term above 1 means that the
 // engine must have data. The index lies beyond any founding member's, so one that starts empty gets a
@@ -44,13 +47,6 @@ Status catch_out_of_memory(const Work& work) {
     return {Code::kRetryable,
             "there is not enough memory to read it; if the file is not damaged, raise the memory limit"};
   }
-}
-
-// For the commands in error texts.
-std::string shell_word(const std::string& text) {
-  std::string out = "'";
-  for (char c : text) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return out + "'";
 }
 
 std::vector<std::string> database_names(FileSystem& files, const std::string& directory, Status* status) {
@@ -87,7 +83,7 @@ Status find_database(FileSystem& files, const std::string& directory, std::strin
 }
 
 Status check_options(const RestoreOptions& options) {
-  if (options.mark_compacted != (options.bump_revision != 0)) {
+  if (options.mark_compacted != (options.bump_revision.value_or(0) != 0)) {
     return {Code::kInvalid, options.mark_compacted ? "--mark-compacted requires --bump-revision"
                                                    : "--bump-revision requires --mark-compacted"};
   }
@@ -133,17 +129,15 @@ Status check_digest(const backup::Database& database, const std::string& digest,
 }
 
 // The source's alarms are its own.
-Status make_standby(const RestoreOptions& options, const backup::Database& database,
-                    backup::StateRecords* records) {
-  if (options.bump_revision != 0)
-    return {Code::kInvalid, "a standby has the revisions of its source; remove --bump-revision"};
+Status make_standby(uint64_t bump, const backup::Database& database, backup::StateRecords* records) {
+  if (bump != 0) return {Code::kInvalid, "a standby has the revisions of its source; remove --bump-revision"};
   for (const auto& record : *records) {
     if (record.first.starts_with(v2::kNodeRecord))
       return {Code::kIncompatible,
               "it holds keys of the v2 API, which a standby cannot follow; remove "
               "--standby-of, or, if no client needs them, delete them on the source and save again"};
   }
-  std::erase_if(*records, [](const auto& record) { return record.first.starts_with("alarm/"); });
+  std::erase_if(*records, [](const auto& record) { return record.first.starts_with(backup::kAlarmRecord); });
   (*records)[std::string(server::kStandbyRecord)] =
       server::encode(server::StandbyState{.role = server::StandbyRole::kFollowing});
   return database.bolt().for_each(backup::kKeyBucket, [&](std::string_view key, std::string_view value) {
@@ -174,6 +168,23 @@ void warn_of_members_left_out(Log* log, const backup::Database& database,
              "none if that is intended. Otherwise restore every member with one current --initial-cluster"}});
 }
 
+void warn_of_fence(Log* log, const backup::StateRecords& records) {
+  const std::string corrupt = "/" + std::to_string(static_cast<int32_t>(api::AlarmType::kCorrupt));
+  const auto is_corrupt_alarm = [&](const auto& record) {
+    return record.first.starts_with(backup::kAlarmRecord) && record.first.ends_with(corrupt);
+  };
+  if (std::ranges::none_of(records, is_corrupt_alarm)) return;
+  const bool is_sealed =
+      records.contains(std::string(backup::kAlarmRecord) + api::to_hex(api::kSealId) + corrupt);
+  log_warn(log,
+           is_sealed
+               ? "the snapshot is of a cluster that its standby has replaced and sealed, so the restored "
+                 "cluster refuses writes and linearizable reads"
+               : "the snapshot has a CORRUPT alarm, such as a standby's fence, so the restored cluster "
+                 "refuses writes",
+           {{"action", "if no other cluster is the primary, run `quoratectl alarm disarm --fence`"}});
+}
+
 // A single member keeps its cluster ID, and clients such as Patroni refuse a term that goes back. No member
 // holds an election every second. Several members must agree on the term, and get a new cluster ID.
 uint64_t restored_term(const RestoreEnvironment& environment, const server::Membership& membership) {
@@ -199,21 +210,24 @@ Status restore_member(const RestoreEnvironment& environment, const NodeOptions& 
   backup::Database database;
   backup::StateRecords records;
   std::string digest;
+  // Clients may have seen later revisions than the snapshot has, which must not be given out again.
+  out->bump = options.bump_revision.value_or(node.standby.urls.empty() ? kDefaultRevisionBump : 0);
+  const uint64_t bump = out->bump;
   Status status = database.open(files, file);
   if (status.ok()) status = compute_digest(environment, database, &digest);
   if (status.ok() && !options.skip_hash_check) status = check_digest(database, digest, is_live_file);
   if (status.ok()) status = backup::read_state_records(database.bolt(), &records);
-  if (status.ok() && !node.standby.urls.empty()) status = make_standby(options, database, &records);
+  if (status.ok() && !node.standby.urls.empty()) status = make_standby(bump, database, &records);
   if (!status.ok()) return status;
-  if (options.bump_revision > static_cast<uint64_t>(mvcc::State::kMaxRevision / 2) ||
+  if (bump > static_cast<uint64_t>(mvcc::State::kMaxRevision / 2) ||
       database.summary().revision > mvcc::State::kMaxRevision / 2)
     return {Code::kInvalid, "the revision, with --bump-revision, is too large"};
-  status = member.load(database, records, static_cast<int64_t>(options.bump_revision),
-                       options.skip_hash_check, kRestoredIndex, restored_term(environment, membership));
+  status = member.load(database, records, static_cast<int64_t>(bump), options.skip_hash_check, kRestoredIndex,
+                       restored_term(environment, membership));
   if (!status.ok()) return status;
 
   // Naming a directory asks for all that etcd has there. Naming the file asks for the file.
-  if (from_directory && is_live_file && backup::has_etcd_log(files, log_directory)) {
+  if (from_directory && is_live_file && !backup::etcd_log_segments(files, log_directory).empty()) {
     backup::EtcdLog log;
     bool behind = false;
     status = backup::read_etcd_log(files, log_directory, parent_of(file), database.bolt(),
@@ -235,13 +249,15 @@ Status restore_member(const RestoreEnvironment& environment, const NodeOptions& 
   // indexes. In one cluster, either would replace the other. With different cluster ids they refuse each
   // other.
   if (membership.members().size() > 1) {
-    const std::string origin =
-        server::fingerprint(database, records) + " " + std::to_string(options.bump_revision);
+    const std::string origin = server::fingerprint(database, records) + " " + std::to_string(bump);
     membership.cluster_id ^= uint64_t{crc32c(origin.data(), origin.size())} << 1 | 1;
   }
   if (node.standby.urls.empty()) warn_of_members_left_out(environment.runtime.log, database, membership);
-  status = member.write_file(server::kRestoreNote,
-                             server::restore_note(digest, options.bump_revision, member.node_id()));
+  warn_of_fence(environment.runtime.log, records);
+  // The note has the flag as it was given, so that a leftover --restore-from matches it in any release.
+  status =
+      member.write_file(server::kRestoreNote,
+                        server::restore_note(digest, options.bump_revision.value_or(0), member.node_id()));
   if (status.ok()) status = member.write_file(server::kRestorePathNote, options.path);
   return status.ok() ? member.commit(membership, out) : status;
 }
@@ -365,8 +381,8 @@ bool was_restored_from(const RestoreEnvironment& environment, const NodeOptions&
   const Status status = catch_out_of_memory(identify);
   if (Status ignored;
       status.code() == Code::kNotFound && database_names(files, options.path, &ignored).empty())
-    return server::has_restore_path(files, node, options.path, options.bump_revision);
-  return status.ok() && server::has_restore_note(files, node, digest, options.bump_revision);
+    return server::has_restore_path(files, node, options.path, options.bump_revision.value_or(0));
+  return status.ok() && server::has_restore_note(files, node, digest, options.bump_revision.value_or(0));
 }
 
 Status import_etcd(const RestoreEnvironment& environment, const NodeOptions& node, Restored* out) {

@@ -15,19 +15,21 @@ from .plan import MEMBER_LIST, STANDBY_NAMES, STATE, Plan
 from .refusal import Refusal
 from .settings import RESTORE_NAMES
 
+DEFAULT_BUMP = "1000000000"
+
 
 def _identify(plan: Plan) -> dict[str, Any]:
     """Returns the journal's entry for this restore: that of an interrupted run, or a new one."""
     request = plan.request
-    if not re.fullmatch(r"\d{1,18}", request.bump_revision):
-        raise Refusal("Clients may have seen later revisions than the snapshot has. Add "
-                      "-e quorate_bump_revision=1000000000, so that those that watch or cache, such as Kubernetes, "
-                      "reload their data; or -e quorate_bump_revision=0 to use those revisions again.")
+    bump = request.bump_revision or DEFAULT_BUMP
+    if not re.fullmatch(r"\d{1,18}", bump):
+        raise Refusal(f"quorate_bump_revision is {bump!r}, which is no whole number. Without it, the restore adds "
+                      f"{DEFAULT_BUMP} to the revision; with 0, it uses the revisions after the snapshot again.")
     try:
         sha256 = file_digest(request.snapshot)
     except OSError as error:
         raise Refusal(f"Cannot read {request.snapshot}: {error.strerror}. Correct quorate_snapshot.") from error
-    identity = {"cluster": plan.layout.primary, "sha256": sha256, "bump": int(request.bump_revision),
+    identity = {"cluster": plan.layout.primary, "sha256": sha256, "bump": int(bump),
                 "members": plan.layout.initial_cluster(plan.layout.primary)}
     begun = plan.layout.journal.read("restore") or {}
     if begun and not begun["sha256"]:
@@ -63,9 +65,9 @@ def plan_restore(plan: Plan) -> None:
     decided: dict[str, str | None] = {STATE: "existing", MEMBER_LIST: entry["members"], **dict.fromkeys(RESTORE_NAMES)}
     if cluster in layout.sources:
         decided.update(dict.fromkeys(STANDBY_NAMES, ""))
-    first_start = {STATE: "new", "QUORATE_RESTORE_FROM": SNAPSHOT_FILE}
+    first_start = {STATE: "new", "QUORATE_RESTORE_FROM": SNAPSHOT_FILE, "QUORATE_BUMP_REVISION": str(entry["bump"])}
     if entry["bump"]:
-        first_start.update(QUORATE_BUMP_REVISION=str(entry["bump"]), QUORATE_MARK_COMPACTED="true")
+        first_start["QUORATE_MARK_COMPACTED"] = "true"
     hosts = plan.hosts_of(cluster)
     for host in hosts:
         steps = host.steps
