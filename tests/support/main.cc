@@ -34,7 +34,7 @@ constexpr char kOnRequest[] =
     "*.Etcd371AnswersAsRecorded*:*.OursAndEtcd371AnswerAlike:*.PrintTheSameAgainstEtcd371:"
     "Errors.AreThoseOfRpctypes:Vectors.*:"
     // ./dev measure, and scripts/soak.d
-    "Benchmark.*:*.Benchmark*:Upgrade.*:MixedUpgrade.*";
+    "Benchmark.*:*.Benchmark*:Upgrade.*:MixedUpgrade.*:OriginUpgrade.*";
 
 void leave_out_cases_on_request() {
   const std::string filter = GTEST_FLAG_GET(filter);
