@@ -319,11 +319,7 @@ TEST_F(Ctl, VariablesSetGlobalFlags) {
   EXPECT_FALSE(has(sh("quoratectl get a --debug --user=u:secret --auth-jwt-token=secret"), "secret"));
 }
 
-TEST_F(Ctl, AnEmptyPasswordOnStandardInputIsAcceptedWithAWarning) {
-  const std::string warning = "Warning: the password on standard input is empty\n";
-  EXPECT_EQ(sh("echo | quoratectl user add a --interactive=false"), "0 User a created\n" + warning);
-  EXPECT_EQ(sh("quoratectl --interactive=false user add b </dev/null"), "0 User b created\n" + warning);
-  EXPECT_EQ(sh("echo | quoratectl user passwd a --interactive=false"), "0 Password updated\n" + warning);
+TEST_F(Ctl, AnEmptyPasswordAtAPromptIsRefusedOrMeansNoLogin) {
   EXPECT_PRED2(has, sh("echo | quoratectl user add c"), "Error: the password is empty");
   EXPECT_PRED2(has, sh("quoratectl --user a put k v </dev/null"), "0 OK\n");
 }
@@ -374,7 +370,7 @@ TEST_F(Ctl, WatchAndKeepAliveOutliveARestart) {
   EXPECT_TRUE(prints(*watcher, "2\n"));
   EXPECT_EQ(watcher->out(), "PUT\na\n1\nPUT\na\n2\n");
   (void)ctl("lease revoke " + lease);
-  EXPECT_EQ(renewer->wait(kWait), 0);
+  EXPECT_EQ(renewer->wait(kWait), 2);
   EXPECT_PRED2(has, renewer->out(), "expired or revoked.\n");
 }
 

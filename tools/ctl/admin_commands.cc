@@ -8,6 +8,7 @@
 #include "tools/ctl/context.h"
 #include "tools/ctl/member_names.h"
 #include "tools/ctl/members/replace.h"
+#include "tools/ctl/private_files.h"
 #include "tools/ctl/terminal.h"
 
 namespace quorate::ctl {
@@ -128,12 +129,7 @@ int confirm(const Context& context, std::string_view method, const Message& requ
 }
 
 std::string new_password(const Arguments& arguments, const std::string& user) {
-  if (!arguments.boolean("interactive")) {
-    // Scripts create users without a password in this way, for login by certificate.
-    std::string password(trim(read_line().value_or("")));
-    if (password.empty()) print_error("Warning: the password on standard input is empty\n");
-    return password;
-  }
+  if (!arguments.boolean("interactive")) return std::string(trim(read_line().value_or("")));
   std::string password = read_password("Password of " + user + ": ");
   if (password.empty()) throw Failure(kBadArguments, "the password is empty");
   if (read_password("Repeat the password of " + user + ": ") != password)
@@ -383,6 +379,8 @@ int user_add(const Arguments& arguments) {
   pb::AuthUserAddRequest request;
   request.set_name(operand);
   request.mutable_options()->set_no_password(arguments.boolean("no-password"));
+  if (arguments.boolean("no-password") && !arguments.text("new-user-password").empty())
+    throw Failure(kBadArguments, "--no-password cannot be combined with --new-user-password");
   if (!arguments.boolean("no-password")) {
     const size_t colon = operand.find(':');
     if (!arguments.text("new-user-password").empty()) {
@@ -393,6 +391,13 @@ int user_add(const Arguments& arguments) {
       if (colon == 0) throw Failure(kBadArguments, "the user name before the colon is empty");
       request.set_name(operand.substr(0, colon));
       request.set_password(operand.substr(colon + 1));
+    }
+    // Scripts create users in this way for login by certificate. etcd would let anybody log in with the empty
+    // password, and a user with no_password could never be given one.
+    if (request.password().empty()) {
+      request.set_password(random_text(2));
+      print_error("The password is empty, so " + go_quote(request.name()) +
+                  " cannot log in with one until `user passwd` sets it.\n");
     }
   }
   return confirm<pb::AuthUserAddResponse>(Context(arguments), "Auth/UserAdd", request,
@@ -436,6 +441,9 @@ int user_passwd(const Arguments& arguments) {
   pb::AuthUserChangePasswordRequest request;
   request.set_name(arguments.operands[0]);
   request.set_password(new_password(arguments, request.name()));
+  if (request.password().empty())
+    throw Failure(kBadArguments,
+                  "the password on standard input is empty; give the new one as its first line");
   return confirm<pb::AuthUserChangePasswordResponse>(Context(arguments), "Auth/UserChangePassword", request,
                                                      "Password updated");
 }

@@ -91,7 +91,10 @@ void check_operands(const Program& program, Arguments* arguments) {
   const std::string problem =
       too_few ? "missing argument" : "unexpected argument " + go_quote(operands[command.max_operands]);
   const std::string message = problem + "; usage: " + usage_of(program, command);
-  if (too_few || !command.ignores_extra_operands) throw Failure(program.operands_exit_code, message);
+  const bool may_be_split_value = !too_few && command.operands.ends_with("[VALUE]");
+  if (too_few || !command.ignores_extra_operands)
+    throw Failure(program.operands_exit_code,
+                  message + (may_be_split_value ? "; put quotes around a value that has blanks" : ""));
   print_error("Warning: ignoring " + message + "\n");
   operands.resize(command.max_operands);
 }

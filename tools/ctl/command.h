@@ -58,7 +58,7 @@ struct Command {
   std::vector<Flag> flags = {};
   std::function<int(const Arguments&)> run = {};  // returns the exit code or throws Failure
   std::string_view alias = {};                    // another spelling of the last word of the name
-  bool ignores_extra_operands = false;            // with a warning, where etcdctl ignores them silently
+  bool ignores_extra_operands = false;            // with a warning; only for commands that change nothing
   int generation = 0;  // higher for later releases; a prefix stands for a command of the lowest that has it
 };
 

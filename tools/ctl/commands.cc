@@ -42,7 +42,7 @@ int completion(const Arguments& arguments) {
   return 0;
 }
 
-// For a command whose extra operands etcdctl ignores.
+// For a command that only reads, and whose extra operands etcdctl ignores.
 Command lenient(Command command) {
   command.ignores_extra_operands = true;
   return command;
@@ -104,7 +104,7 @@ constexpr Flag kAutoDefrag{"auto-defrag", kBool, "", "Afterwards, defragment eac
 
 std::vector<Command> key_commands() {
   return {
-    lenient({"put", "KEY [VALUE]", 1, 2, "Set a key to a value",
+    {"put", "KEY [VALUE]", 1, 2, "Set a key to a value",
      "Without VALUE, all of standard input is the value. Put -- before a key or value that starts with a dash.",
      "quoratectl put greeting hello\n"
      "quoratectl put /app/config < config.json\n"
@@ -113,7 +113,7 @@ std::vector<Command> key_commands() {
       {"ttl", kInt, "", "Delete the key after this many seconds, with a new lease"},
       {"prev-kv", kBool, "", "Print the replaced key and value"},
       {"ignore-value", kBool, "", "Keep the key's value"},
-      {"ignore-lease", kBool, "", "Keep the key's lease"}}, put}),
+      {"ignore-lease", kBool, "", "Keep the key's lease"}}, put},
     lenient({"get", "KEY [RANGE_END]", 1, 2, "Print a key or a range of keys",
      "A range runs from KEY up to but not including RANGE_END. A missing key prints nothing and is no error.",
      "quoratectl get greeting --print-value-only\n"
@@ -168,7 +168,7 @@ std::vector<Command> key_commands() {
     {"lease", "", 0, 0, "Manage leases, which delete their keys when they expire"},
     {"lease grant", "SECONDS", 1, 1, "Create a lease and print its ID", "", "quoratectl lease grant 60", {},
      lease_grant},
-    {"lease keep-alive", "ID", 1, 1, "Renew a lease until interrupted", "",
+    {"lease keep-alive", "ID", 1, 1, "Renew a lease until interrupted", "Exits with 2 when the lease has ended.",
      "quoratectl lease keep-alive 694d77aa9e38260f", {{"once", kBool, "", "Renew it once and exit"}}, lease_keep_alive},
     {"lease timetolive", "ID", 1, 1, "Print the time that a lease has left", "",
      "quoratectl lease timetolive 694d77aa9e38260f --keys", {{"keys", kBool, "", "Also print its keys"}},
@@ -181,9 +181,12 @@ std::vector<Command> key_commands() {
      "Without COMMAND, prints the lock's key and holds it until interrupted.\n\n"
      "COMMAND runs with ETCD_LOCK_KEY and the fencing revision ETCD_LOCK_REV in its environment. The lock is "
      "released when it ends, and its exit code is returned. Until then quoratectl ignores SIGINT and "
-     "SIGTERM: stop COMMAND with Ctrl-C, or signal the process group.",
+     "SIGTERM: stop COMMAND with Ctrl-C, or signal the process group.\n\n"
+     "If the lock is lost or quoratectl is killed, COMMAND and its children get SIGTERM. SIGKILL follows after two "
+     "seconds, or after half of --ttl if that is less.",
      "quoratectl lock migration -- ./migrate.sh --all",
-     {{"ttl", kInt, "10", "Seconds after which the lock of a dead holder expires"}}, lock},
+     {{"ttl", kInt, "10", "Seconds after which the lock of a dead holder expires"},
+      {"keep-running", kBool, "", "Let COMMAND go on without the lock, beside the next holder"}}, lock},
     {"elect", "NAME [PROPOSAL]", 1, 2, "Campaign in an election, or observe it",
      "With PROPOSAL, waits to become the leader, prints its key and PROPOSAL, and leads until interrupted.",
      "quoratectl elect scheduler node1\n"
@@ -239,10 +242,10 @@ std::vector<Command> cluster_commands() {
     {"alarm", "", 0, 0, "List and clear alarms"},
     {"alarm list", "", 0, 0, "Print the active alarms", "", "quoratectl alarm list", {}, alarm_list},
     {"alarm disarm", "", 0, 0, "Clear all alarms", "", "quoratectl alarm disarm", {}, alarm_disarm},
-    lenient({"defrag", "", 0, 0, "Return unused storage of each endpoint to the file system",
+    {"defrag", "", 0, 0, "Return unused storage of each endpoint to the file system",
      "It waits for as long as the member responds, unless --command-timeout is given.",
      "quoratectl defrag --cluster\nquoratectl defrag --data-dir=/var/lib/quorate",
-     {kCluster, kStoppedData, kStoppedWal, kStoppedPlugins, kLockTimeout}, defrag}),
+     {kCluster, kStoppedData, kStoppedWal, kStoppedPlugins, kLockTimeout}, defrag},
     added(restore_keys::command(), 3),
     added({"hashkv", "FILE", 1, 1, "Print the hash of a snapshot's keys and history",
      "Needs no server. FILE may also be etcd's database, or the data directory of a stopped member.",
@@ -297,24 +300,24 @@ std::vector<Command> cluster_commands() {
       {"dest-insecure-transport", kBool, "true", "--insecure-transport for the destination"}}, make_mirror},
 
     {"check", "", 0, 0, "Measure the cluster under a write load"},
-    lenient({"check perf", "", 0, 0, "Check that the cluster sustains a rate of writes",
+    {"check perf", "", 0, 0, "Check that the cluster sustains a rate of writes",
      "The loads are 150, 1000, 8000 and 15000 writes a second. The check passes at over 90% of that rate, if no "
      "write takes over 0.5 s and their standard deviation is at most 0.1 s.",
      "quoratectl check perf --load=m",
      {kLoad, {"duration", kDuration, "60s", "Length of the check"},
       {"prefix", kString, "/etcdctl-check-perf/", "Prefix of the keys, which are deleted afterwards"},
-      kAutoCompact, kAutoDefrag}, check_perf}),
-    lenient({"check datascale", "", 0, 0, "Measure the memory that the first endpoint needs for many keys",
+      kAutoCompact, kAutoDefrag}, check_perf},
+    {"check datascale", "", 0, 0, "Measure the memory that the first endpoint needs for many keys",
      "The loads are 10,000, 100,000, 1,000,000 and 3,000,000 keys of 1 KiB with their values.",
      "quoratectl check datascale --load=s",
      {kLoad, {"prefix", kString, "/etcdctl-check-datascale/", "Prefix of the keys, which are deleted afterwards"},
-      kAutoCompact, kAutoDefrag}, check_datascale}),
+      kAutoCompact, kAutoDefrag}, check_datascale},
 
     {"downgrade", "", 0, 0, "Move an etcd cluster to an older version; Quorate refuses this"},
     {"downgrade validate", "VERSION", 1, 1, "Check that a downgrade is possible", "",
      "quoratectl downgrade validate 3.6", {}, downgrade},
     {"downgrade enable", "VERSION", 1, 1, "Start a downgrade", "", "quoratectl downgrade enable 3.6", {}, downgrade},
-    lenient({"downgrade cancel", "", 0, 0, "Stop a downgrade", "", "quoratectl downgrade cancel", {}, downgrade})};
+    {"downgrade cancel", "", 0, 0, "Stop a downgrade", "", "quoratectl downgrade cancel", {}, downgrade}};
 }
 
 std::vector<Command> auth_commands() {
@@ -327,7 +330,8 @@ std::vector<Command> auth_commands() {
     {"auth status", "", 0, 0, "Print whether authentication is on", "", "quoratectl auth status", {}, auth_status},
 
     {"user", "", 0, 0, "Manage users"},
-    {"user add", "NAME[:PASSWORD]", 1, 1, "Create a user", "",
+    {"user add", "NAME[:PASSWORD]", 1, 1, "Create a user",
+     "If the password is empty, the user cannot log in with one until `user passwd` sets it.",
      "quoratectl user add root\n"
      "quoratectl user add app --interactive=false < password.txt",
      {kPrompt, {"new-user-password", kString, "", "The password; NAME may then contain a colon"},
@@ -346,11 +350,11 @@ std::vector<Command> auth_commands() {
     {"role add", "ROLE", 1, 1, "Create a role", "", "quoratectl role add writer", {}, role_add},
     {"role get", "ROLE", 1, 1, "Print a role's permissions", "", "quoratectl role get writer", {}, role_get},
     {"role list", "", 0, 0, "Print the names of all roles", "", "quoratectl role list", {}, role_list},
-    lenient({"role grant-permission", "ROLE read|write|readwrite KEY [RANGE_END]", 3, 4, "Let a role use keys", "",
-     "quoratectl role grant-permission writer readwrite /app/ --prefix", {kPrefix, kFromKey}, role_grant_permission}),
-    lenient({"role revoke-permission", "ROLE KEY [RANGE_END]", 2, 3, "Take a permission from a role",
+    {"role grant-permission", "ROLE read|write|readwrite KEY [RANGE_END]", 3, 4, "Let a role use keys", "",
+     "quoratectl role grant-permission writer readwrite /app/ --prefix", {kPrefix, kFromKey}, role_grant_permission},
+    {"role revoke-permission", "ROLE KEY [RANGE_END]", 2, 3, "Take a permission from a role",
      "Name the keys exactly as they were granted.",
-     "quoratectl role revoke-permission writer /app/ --prefix", {kPrefix, kFromKey}, role_revoke_permission}),
+     "quoratectl role revoke-permission writer /app/ --prefix", {kPrefix, kFromKey}, role_revoke_permission},
     {"role delete", "ROLE", 1, 1, "Delete a role", "", "quoratectl role delete writer", {}, role_delete}};
 }
 

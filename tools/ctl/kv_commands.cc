@@ -249,6 +249,13 @@ int txn(const Arguments& arguments) {
                [&](std::string_view line) { *request.add_success() = parse_operation(line); });
   read_section(arguments, "failure requests (get, put, del)",
                [&](std::string_view line) { *request.add_failure() = parse_operation(line); });
+  // A surplus blank line moves requests into the next section, or past the last one.
+  constexpr char kCure[] = "; end each of the three sections with exactly one blank line";
+  if (has_pending_input())
+    throw Failure(kInvalidInput, std::string("more text follows the failure requests") + kCure);
+  if (request.compare().empty() && request.success().empty() && !request.failure().empty())
+    throw Failure(kInvalidInput,
+                  std::string("there are only failure requests, which would never run") + kCure);
   context.printer().txn(context.call<pb::TxnResponse>("KV/Txn", request));
   return 0;
 }
@@ -325,7 +332,7 @@ int lease_keep_alive(const Arguments& arguments) {
   if (once) throw Failure(kBadConnection, "etcdserver: requested lease not found");
   if (context.printer().format() == Printer::Format::kSimple)
     print("lease " + format_lease(id) + " expired or revoked.\n");
-  return 0;
+  return kBadConnection;
 }
 
 }  // namespace quorate::ctl

@@ -1,6 +1,7 @@
 #include "tools/ctl/terminal.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <semaphore.h>
 #include <signal.h>
 #include <spawn.h>
@@ -10,6 +11,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cctype>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -110,6 +112,20 @@ std::optional<std::string> read_line() {
   if (std::exchange(is_first, false) && line.starts_with("\xef\xbb\xbf")) line.erase(0, 3);
   if (line.ends_with('\r')) line.pop_back();
   return line;
+}
+
+bool has_pending_input() {
+  constexpr int kMaxBlanks = 1 << 16;  // the input may be endless
+  for (int blanks = 0; blanks < kMaxBlanks; ++blanks) {
+    // O_NONBLOCK would also affect the other processes that share the input, so this looks into glibc's
+    // buffer.
+    pollfd input{STDIN_FILENO, POLLIN, 0};
+    if (stdin->_IO_read_ptr == stdin->_IO_read_end && poll(&input, 1, 0) <= 0) return false;
+    const int c = getchar();
+    if (c == EOF) return false;
+    if (std::isspace(c) == 0) return ungetc(c, stdin) != EOF;
+  }
+  return false;
 }
 
 std::string read_password(std::string_view prompt) {

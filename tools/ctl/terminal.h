@@ -25,6 +25,9 @@ void redraw(std::string_view text);
 std::string read_stdin();  // all of it
 // The next line without its LF or CRLF, and the first without a byte order mark. Nothing at the end.
 std::optional<std::string> read_line();
+// Whether standard input has more than white space that can be read without waiting. Consumes that white
+// space.
+bool has_pending_input();
 // Reads a line without echo; empty at the end of the input. The prompt goes to stderr.
 std::string read_password(std::string_view prompt);
 

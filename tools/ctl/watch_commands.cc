@@ -8,6 +8,7 @@
 
 #include "quorate/client/concurrency.h"
 #include "tools/ctl/context.h"
+#include "tools/ctl/guarded_command.h"
 #include "tools/ctl/terminal.h"
 
 namespace quorate::ctl {
@@ -178,22 +179,32 @@ int hold(const Context& context, client::Lock& held, std::stop_source& stop) {
   return 0;
 }
 
-int run_locked(client::Lock& held, const std::vector<std::string>& command) {
+// Without `guarded`, the command goes on if the lock is lost.
+int run_locked(client::Lock& held, const std::vector<std::string>& command, GuardedCommand* guarded) {
+  const std::vector<std::string> variables = {"ETCD_LOCK_KEY=" + held.key(),
+                                              "ETCD_LOCK_REV=" + std::to_string(held.revision())};
+  // A script that was sent our signal would die and leave its children working without the lock. So we
+  // ignore signals, from after the fork, or the command would inherit that and be deaf to Ctrl-C.
+  const auto ignore_signals = [](int) {
+    for (int number : {SIGINT, SIGTERM}) signal(number, SIG_IGN);
+  };
   int code = 0;
-  {
+  if (guarded != nullptr) {
+    const std::stop_callback on_loss(held.lost(), [guarded] { guarded->stop(); });
+    ignore_signals(0);
+    code = guarded->run(variables);
+  } else {
     const std::stop_callback on_loss(
         held.lost(), [] { print_error("Warning: the lock is lost; the command still runs\n"); });
-    // A script that was sent our signal would die and leave its children working without the lock. So we
-    // ignore signals, from after the start, or the command would inherit that and be deaf to Ctrl-C.
-    const auto ignore_signals = [](int) {
-      for (int number : {SIGINT, SIGTERM}) signal(number, SIG_IGN);
-    };
-    code = run_process(command,
-                       {"ETCD_LOCK_KEY=" + held.key(), "ETCD_LOCK_REV=" + std::to_string(held.revision())},
-                       ignore_signals);
+    code = run_process(command, variables, ignore_signals);
   }
   const bool was_lost = held.lost().stop_requested();
   const client::Status released = held.release();
+  if (was_lost && guarded != nullptr)
+    throw Failure(
+        kError,
+        "the lock was lost while the command ran, so the command was stopped; a longer --ttl outlasts "
+        "an outage, and --keep-running lets the command go on");
   if (code != 0) throw Failure(code, "exit status " + std::to_string(code));
   if (was_lost) throw Failure(kError, "the lock was lost while the command ran");
   check(released);
@@ -328,15 +339,24 @@ int watch(const Arguments& arguments) {
 }
 
 int lock(const Arguments& arguments) {
+  const std::vector<std::string> command(arguments.operands.begin() + 1, arguments.operands.end());
+  if (command.empty() && arguments.operands_before_dashes == 1)
+    throw Failure(kBadArguments, "no command follows --");
+  if (command.empty() && arguments.boolean("keep-running"))
+    throw Failure(kBadArguments, "--keep-running needs a command; put one after --");
+  const std::chrono::seconds ttl(arguments.integer("ttl") > 0 ? arguments.integer("ttl") : 60);
+  // The lease of a killed holder has about two thirds of its TTL left, so the command ends before it.
+  const client::Duration grace = client::Duration(std::min(ttl, std::chrono::seconds(4))) / 2;
+  std::optional<GuardedCommand> guarded;  // before the connection starts threads
+  if (!command.empty() && !arguments.boolean("keep-running")) guarded.emplace(command, grace);
   const Context context(arguments);
   std::stop_source stop;
   const SignalHandler signals([&](int) { stop.request_stop(); });
   const client::CallOptions options{.stop = stop.get_token()};
-  const std::chrono::seconds ttl(arguments.integer("ttl") > 0 ? arguments.integer("ttl") : 60);
   const auto session = value_of(client::Session::open(client::Client(context.connection()), ttl, options));
   client::Lock held = value_of(client::Lock::acquire(session, arguments.operands[0], options));
-  if (arguments.operands.size() == 1) return hold(context, held, stop);
-  return run_locked(held, {arguments.operands.begin() + 1, arguments.operands.end()});
+  if (command.empty()) return hold(context, held, stop);
+  return run_locked(held, command, guarded ? &*guarded : nullptr);
 }
 
 int elect(const Arguments& arguments) {

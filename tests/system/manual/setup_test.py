@@ -241,6 +241,20 @@ class Files(ShellTest):
         self.assertIn("ETCD_INITIAL_CLUSTER=s=https://h2:2380\n", settings)
         self.assertNotRegex(settings, r"QUORATE_STANDBY_\w+=.")
 
+    def test_a_standby_does_not_get_the_root_password(self):
+        def holders():
+            return sorted(path.parent.name for path in self.files.glob("**/root-password"))
+        self.sh("quoratectl setup a=h1; quoratectl setup --standby=dr s=h2")
+        self.assertEqual(holders(), ["a", "admin"])
+        settings = self.text("members/s/quorate.env")
+        self.assertNotIn("ROOT_PASSWORD", settings)
+
+        # As 0.10.0 wrote it.
+        self.sh("cd quorate-cluster/members; cp a/root-password s; grep ROOT_PASSWORD a/quorate.env >>s/quorate.env")
+        self.assertRegex(self.sh("quoratectl setup"), "(?s)folders of s had.*sed -i .*rm -f .*user passwd root")
+        self.assertEqual((holders(), self.text("members/s/quorate.env")), (["a", "admin"], settings))
+        self.assertNotIn("password", self.sh("quoratectl setup; quoratectl setup --revoke=s"))
+
     def test_a_former_primary_is_not_made_a_standby_under_its_old_name(self):
         self.sh("quoratectl setup a=h1 b=h2; quoratectl setup --standby=dr s=h3; quoratectl setup --primary=dr")
         before = self.contents()

@@ -78,18 +78,34 @@ class Commands(Case):
         self.assertIn('The file is "json"; to choose the format, use --format=json', self.err)
         self.assertIn("# quoratectl export: end", (self.folder / "json").read_text())
 
-    def test_export_warns_of_keys_beside_its_prefix(self):
-        self.put({"/app": "", "/app/a": "", "/app-secrets/a": ""})
-        self.assertIn("/app-secrets/a", self.ctl("export", "/app"))
-        self.assertIn('1 key outside "/app/", such as "/app-secrets/a"', self.err)
-        self.put({"/é2/a": ""})
-        self.ctl("export", "/é")
-        self.assertIn("1 key outside", self.err)
-        for prefix in ("/app/", "/app-", "/app/a", ""):
+    def test_export_refuses_a_prefix_with_keys_below_and_beside_it(self):
+        snapshot, output = self.folder / "beside.db", self.folder / "beside.yaml"
+        self.put({"/app": "", "/app/a": "x" * 100_000, "/é/a": "", "/é2/a": "", "/user1": "", "/user2": ""})
+        self.put({f"/app-lock/{i}": "" for i in range(40)}, leased=True)
+        self.assertIn("/app/a", self.ctl("export", "/app"))
+        for beside in ("/app-secrets/a", "/apple"):  # before and after the keys below /app/
+            self.put({beside: ""})
+            self.ctl("snapshot", "save", snapshot)
+            for flags in ([], ["--output", output], ["--from", snapshot]):
+                error = f'outside "/app/", such as "{beside}"; end it with a slash, or add --literal-prefix'
+                self.assertEqual(self.refused(error, "export", "/app", *flags, code=128), "")
+            self.assertEqual(list(self.folder.glob("beside.yaml*")), [])
+            self.assertIn(beside, self.ctl("export", "/app", "--literal-prefix"))
+            self.delete(beside)
+        self.refused("/é2/a", "export", "/é", code=128)
+        for prefix in ("/app/", "/app-", "/app/a", "/user", ""):
             self.ctl("export", prefix)
             self.assertNotIn("Warning", self.err)
-        for command in ("export", "import"):
-            self.assertIn("literal", self.ctl(command, "--help"))
+
+    def test_import_refuses_a_prefix_that_lacks_its_slash(self):
+        source = {"/app/a": "1", "/app-secrets/a": "2"}
+        for error, flags in (("/app-secrets/a", ["--source-prefix=/app"]),
+                             ('into "/newa"', ["--source-prefix=/app/", "--dest-prefix=/new"])):
+            self.refused(error, "import", "-", "--apply", *flags, stdin=source, code=128)
+        self.apply(source, "--source-prefix=/app", "--dest-prefix=/b", "--literal-prefix")
+        self.apply({"/app/a": "3"}, "--source-prefix=/app", "--dest-prefix=/c")
+        self.apply({"/a": "4"}, "--dest-prefix=/d")
+        self.assertEqual(self.values(), {"/b/a": "1", "/b-secrets/a": "2", "/c/a": "3", "/d/a": "4"})
 
     def test_export_shows_progress_in_a_terminal(self):
         self.put(numbered(50, ""))

@@ -257,6 +257,17 @@ class Faults(Bundles):
         self.assertEqual(list(files), ["summary.txt"])
         self.assertRegex(self.gaps(files)[0], "^- Everything: .*refused")
 
+    def test_a_file_that_appears_meanwhile_stays(self):
+        [member] = self.start(1)
+        member.process.send_signal(signal.SIGSTOP)
+        process = self.spawn("support-bundle bundle.zip --interval=1ms")
+        self.assertIn("Collecting", process.stdout.readline())
+        (self.folder / "bundle.zip").write_bytes(b"mine")
+        member.process.send_signal(signal.SIGCONT)
+        self.assertEqual(process.wait(SECONDS), 1)
+        self.assertIn("exists; name another file", process.stdout.read())
+        self.assertEqual([path.read_bytes() for path in self.folder.glob("*bundle*")], [b"mine"])
+
     def test_targets_and_slips(self):
         [member] = self.start(1)
         name = re.search(r"Wrote (quorate-support-\d+T\d+Z\.zip)", self.ctl("support-bundle --interval=1ms"))[1]

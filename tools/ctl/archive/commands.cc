@@ -50,6 +50,11 @@ Archive open_archive(const Arguments& arguments, const std::string& flag) {
     throw Failure(
         kBadArguments,
         "--" + flag + " must be a directory or s3://BUCKET/PREFIX; name an S3 server with --s3-endpoint");
+  } else if (!place.starts_with('/') && !place.starts_with('.') && !arguments.text("s3-endpoint").empty()) {
+    // The backup would go to a local directory with the bucket's name.
+    throw Failure(kBadArguments, "--" + flag +
+                                     " names a directory, so --s3-endpoint would not be used; write s3://" +
+                                     place + ", or remove that flag");
   } else {
     archive.store = open_directory(place, flag == "to");
   }

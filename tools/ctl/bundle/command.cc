@@ -61,7 +61,7 @@ int run(const Arguments& arguments) {
   if (file == "-") {
     print(archive);
   } else {
-    write_private_file(std::filesystem::absolute(file), archive, kAdvice);
+    create_private_file(std::filesystem::absolute(file), archive, kAdvice);
     print("Wrote " + status::printable(file) + ". Read its summary.txt before you share it.\n");
   }
   if (!facts.cluster) throw Failure(kError, "no endpoint responded, so the bundle only says why");

@@ -2,12 +2,12 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cctype>
 #include <csignal>
 #include <filesystem>
 
 #include "tools/ctl/keys/commands.h"
 #include "tools/ctl/keys/encoder.h"
+#include "tools/ctl/keys/prefix_check.h"
 #include "tools/ctl/restore_keys/plan.h"
 #include "tools/ctl/restore_keys/source.h"
 #include "tools/ctl/snapshot_file.h"
@@ -38,7 +38,9 @@ int64_t export_snapshot(const Arguments& arguments, const Pattern& pattern, cons
   };
   std::deque<Spooled> keys;
   const plugin::Ref<File> spool = restore_keys::open_spool(arguments);
+  PrefixCheck prefix_check(arguments, pattern.prefix());
   const auto keep = [&](const KeyValue& kv) {
+    prefix_check.add(kv.key(), kv.lease() != 0);
     keys.push_back(
         {kv.key(), keys.empty() ? 0 : keys.back().offset + keys.back().size, kv.value().size(), kv.lease()});
     if (const plugin::Status status = spool->append({kv.value().data(), kv.value().size()}); !status.ok())
@@ -64,21 +66,43 @@ int64_t export_snapshot(const Arguments& arguments, const Pattern& pattern, cons
   return revision;
 }
 
-int64_t export_cluster(const Context& context, int64_t revision, const Pattern& pattern,
+// Reads only what decides the check, so that it can refuse before any output.
+void check_prefix(const Arguments& arguments, const restore_keys::Cluster& cluster, int64_t revision,
+                  const std::string& prefix) {
+  PrefixCheck prefix_check(arguments, prefix);
+  if (!prefix_check.is_needed()) return;
+  const auto read_page = [&](const std::string& from, const std::string& end, int64_t limit) {
+    pb::RangeRequest request;
+    request.set_key(from);
+    request.set_range_end(end);
+    request.set_revision(revision);
+    request.set_limit(limit);
+    pb::RangeResponse page = cluster.range(request);
+    for (const KeyValue& kv : page.kvs()) prefix_check.add(kv.key(), kv.lease() != 0);
+    return page;
+  };
+  const client::KeyRange all = client::KeyRange::prefix(prefix),
+                         below = client::KeyRange::prefix(prefix + "/");
+  if (read_page(below.key, below.end, 1).kvs().empty()) return;
+  constexpr int64_t kPageKeys = 16;
+  for (const auto& [from, end] : {std::pair(all.key, below.key), std::pair(below.end, all.end)}) {
+    pb::RangeResponse page = read_page(from, end, kPageKeys);
+    while (page.more() && !page.kvs().empty())
+      page = read_page(page.kvs().rbegin()->key() + '\0', end, kPageKeys);
+  }
+}
+
+int64_t export_cluster(const Arguments& arguments, const Context& context, const Pattern& pattern,
                        const restore_keys::Visit& visit, bool shows_progress) {
   check(context.connection()->wait_connected(), kBadConnection);
   const restore_keys::Cluster cluster(context,
                                       {.needed_access = "read the whole prefix",
                                        .if_compacted = "export a later one, or a snapshot with --from"});
+  int64_t revision = arguments.integer("rev");
   if (revision == 0) revision = cluster.current_revision(client::KeyRange::prefix(pattern.prefix()).key);
+  check_prefix(arguments, cluster, revision, pattern.prefix());
   restore_keys::read_history(cluster, revision, {pattern}, visit, shows_progress);
   return revision;
-}
-
-// Whether the key only shares the first letters of the prefix's last word, as /app-secrets/a does with /app.
-bool is_beside(const std::string& prefix, const std::string& key) {
-  const auto last = static_cast<unsigned char>(prefix.empty() ? '/' : prefix.back());
-  return (std::isalnum(last) != 0 || last >= 0x80) && key.size() > prefix.size() && key[prefix.size()] != '/';
 }
 
 // Other tools take the format after -o.
@@ -116,25 +140,17 @@ int run_export(const Arguments& arguments) {
   }
 
   const std::string& prefix = arguments.operands[0];
-  uint64_t exported = 0, leased = 0, beside = 0;
-  std::string first_beside;
+  uint64_t exported = 0, leased = 0;
   const auto add = [&](const KeyValue& kv) {
     ++(kv.lease() == 0 ? exported : leased);
-    if (kv.lease() != 0) return;
-    encoder.add(kv.key(), kv.value());
-    if (is_beside(prefix, kv.key()) && beside++ == 0) first_beside = kv.key();
+    if (kv.lease() == 0) encoder.add(kv.key(), kv.value());
   };
   const Pattern pattern(Pattern::for_prefix(prefix));
   const bool shows_progress = file || isatty(STDOUT_FILENO) == 0;
-  const int64_t revision =
-      context ? export_cluster(*context, arguments.integer("rev"), pattern, add, shows_progress)
-              : export_snapshot(arguments, pattern, add, shows_progress);
+  const int64_t revision = context ? export_cluster(arguments, *context, pattern, add, shows_progress)
+                                   : export_snapshot(arguments, pattern, add, shows_progress);
   encoder.finish();
   if (file) file->commit();
-  if (beside != 0)
-    print_error("Warning: the export has " + restore_keys::count_of(beside, "key") + " outside " +
-                go_quote(prefix + "/") + ", such as " + go_quote(first_beside) +
-                "; end the prefix with a slash to leave such keys out\n");
   print_error("Exported " + restore_keys::count_of(exported, "key") + " at revision " +
               std::to_string(revision) + ", and skipped " + std::to_string(leased) + " with a lease." +
               (file ? describe_file(arguments) : "") + "\n");
@@ -148,11 +164,13 @@ Command export_command() {
   using enum FlagType;
   return {"export", "PREFIX", 1, 1, "Write the keys with a prefix as YAML or JSON",
     "The result is one sorted map from key to value, of one revision, which import reads. Keys with a lease are "
-    "skipped. The PREFIX is literal: /app also takes /app-secrets/, and '' selects all keys.",
+    "skipped. The PREFIX '' selects all keys. The PREFIX /app is refused if there are keys both below /app/ and beside "
+    "it, as in /app-secrets/.",
     "quoratectl export /app/ --output=app.yaml\n"
     "quoratectl export /app/ --from=backup.db --format=json",
     {{"output", kPath, "", "Replace this file atomically; only its owner can read it", 'o'},
      {"format", kString, "", "Format (default: yaml, unless --output ends in .json)", 0, "yaml json"},
+     {"literal-prefix", kBool, "", "Take all keys that start with PREFIX, also those beside PREFIX/"},
      {"rev", kInt, "", "Read the keys as of this revision"},
      {"from", kPath, "", "Read this snapshot, without a server"},
      {"skip-hash-check", kBool, "", "Accept a snapshot with a wrong or missing SHA-256"},

@@ -4,6 +4,7 @@
 #include "tools/ctl/keys/atomic_writer.h"
 #include "tools/ctl/keys/commands.h"
 #include "tools/ctl/keys/key_file.h"
+#include "tools/ctl/keys/prefix_check.h"
 #include "tools/ctl/restore_keys/writer.h"
 #include "tools/ctl/terminal.h"
 
@@ -37,7 +38,8 @@ Plan::Options plan_options(const Arguments& arguments) {
   return options;
 }
 
-void select_and_move(const std::string& from, const std::string& to, Entries* entries) {
+void select_and_move(const Arguments& arguments, Entries* entries) {
+  const std::string &from = arguments.text("source-prefix"), &to = destination_of(arguments);
   const size_t others =
       std::erase_if(*entries, [&](const Entry& entry) { return !entry.key.starts_with(from); });
   if (others != 0 && entries->empty())
@@ -45,7 +47,14 @@ void select_and_move(const std::string& from, const std::string& to, Entries* en
                   "no key in the file begins with " + go_quote(from) + "; check --source-prefix");
   if (others != 0)
     print_error("Ignoring " + restore_keys::count_of(others, "key") + " outside --source-prefix.\n");
+  PrefixCheck prefix_check(arguments, from);
+  const bool may_join_words = ends_in_word(to) && !ends_in_word(from) && !arguments.boolean("literal-prefix");
   for (Entry& entry : *entries) {
+    prefix_check.add(entry.key, entry.has_lease);
+    if (may_join_words && is_word_byte(entry.key[from.size()]))
+      throw Failure(kBadArguments, "--dest-prefix would turn " + go_quote(entry.key) + " into " +
+                                       go_quote(to + entry.key.substr(from.size())) +
+                                       "; end it with a slash, or add --literal-prefix");
     if (entry.key.replace(0, from.size(), to).empty())
       throw InputError(entry.place, "the key would be empty; remove it, or give a --dest-prefix");
   }
@@ -64,7 +73,7 @@ Entries read_source(const Arguments& arguments, Document* document, FlowMaps* fl
   Entries entries;
   try {
     entries = read_key_file(path, format, !pruned.empty(), document, flow_maps);
-    select_and_move(arguments.text("source-prefix"), destination_of(arguments), &entries);
+    select_and_move(arguments, &entries);
   } catch (const InputError& error) {
     throw invalid_file(path, error);
   }
@@ -157,8 +166,8 @@ Command import_command() {
     "meanwhile, nothing is written. Unchanged keys and keys with a lease are skipped.\n\n"
     "FILE is a map from key to value, in which nested maps are paths. The FILE - is standard input. With --format, it "
     "can be the output of \"etcdctl get -w json\" or \"consul kv export\".\n\n"
-    "Prefixes are literal, so end them with a slash: --source-prefix=/app also takes /app-secrets/, and "
-    "--dest-prefix=/config/app turns server/port into /config/appserver/port.",
+    "End prefixes with a slash. Without one, a prefix is refused if /app would take both /app/ and /app-secrets/, or "
+    "if /config/app would turn server/port into /config/appserver/port.",
     "quoratectl import app.yaml --diff\n"
     "quoratectl import app.yaml --prune=/app/ --apply --unchanged-since=41899\n"
     "quoratectl import consul.json --format=consul --source-prefix=app/ --dest-prefix=/app/",
@@ -170,6 +179,7 @@ Command import_command() {
      {"format", kString, "", "Format of FILE (default: yaml or json, as detected)", 0, "yaml json etcdctl consul"},
      {"source-prefix", kString, "", "Import only the keys with this prefix"},
      {"dest-prefix", kString, "", "Put this in place of --source-prefix, or else before each key"},
+     {"literal-prefix", kBool, "", "Accept such a prefix without a slash"},
      {"in-parts", kBool, "", "Write several transactions, and stop at the first with a conflict"},
      {"limit", kInt, "100", "Keys to list of each kind; 0 lists all"},
      {"spool-dir", kPath, "", "Directory with room for the values (default: $TMPDIR, or /var/tmp)"}}, run_import};

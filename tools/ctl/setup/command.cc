@@ -161,6 +161,7 @@ int run(const Arguments& arguments) {
   if (is_new)
     print_line({"Created a new cluster in ", path,
                 ". Keep that folder safe: it has the CAs' keys. Its .gitignore keeps all keys out of Git."});
+  explain_withdrawn_password(directory.withdraw_root_password());
   switch (action) {
     case Action::kAdd:
       add(directory, arguments, is_new);

@@ -34,14 +34,6 @@ constexpr char kLimits[] =
     "# Limits for callers, and quotas for prefixes: docs/operate/load.md. The member reloads this file.\n"
     "# [[limit]]\n# user = \"app\"\n# writes = 1000\n";
 
-std::string random_text(size_t words) {
-  std::string text;
-  for (uint64_t word = 0; words-- > 0; text += hex(word, 16)) {
-    if (getentropy(&word, sizeof word) != 0) throw Failure(kError, "the system has no random numbers");
-  }
-  return text;
-}
-
 // Those of `record.further_names` that are for the member `name` alone, or with "", for all members.
 void add_further_names(const Record& record, const std::string& name, std::vector<std::string>* hosts) {
   for (const std::string& entry : record.further_names) {
@@ -158,8 +150,7 @@ bool Directory::write_folder(Holder& holder) {
   Files files = issue(holder, false);
   files.merge(bundles(holder, folder));
   files[environment_name(holder)] = environment(record_, holder);
-  if (holder.is_member() || holder.name == kAdministrator)
-    files["root-password"] = record_.root_password + "\n";
+  if (holder.gets_root_password()) files[kRootPasswordFile] = record_.root_password + "\n";
   if (holder.is_member()) {
     files["revoked.crl"] = authorities_.revocation_lists();
     files["limits.toml"] = kLimits;
@@ -216,6 +207,26 @@ Changes Directory::update_settings() {
   }
   if (add_scrape_intervals(path_ / "prometheus")) changes.has_new_jobs = true;
   return changes;
+}
+
+std::vector<Holder> Directory::withdraw_root_password() {
+  std::vector<Holder> members;
+  for (const Holder* holder : record_.active()) {
+    const fs::path folder = folder_of(*holder);
+    if (!holder->is_member() || holder->gets_root_password() || !fs::exists(folder / kRootPasswordFile))
+      continue;
+    // The variable goes first, because a member does not start without the file that it names.
+    std::vector<std::string> lines = split(read_if_present(folder / environment_name(*holder)), '\n');
+    const auto names_file = [](const std::string& line) {
+      return trim(line).starts_with("ETCD_ROOT_PASSWORD_FILE=") &&
+             line.find(std::string(kMemberFolder) + "/" + kRootPasswordFile) != line.npos;
+    };
+    if (std::erase_if(lines, names_file) != 0)
+      write_files(folder, {{environment_name(*holder), join(lines, "\n")}});
+    fs::remove(folder / kRootPasswordFile);
+    members.push_back(*holder);
+  }
+  return members;
 }
 
 bool Directory::update_inventory() const {

@@ -36,6 +36,9 @@ class Directory {
   // Gives the folder for Prometheus, if there is one, this release's alert rules, and keeps a copy of those
   // that they replace. False: nothing has changed.
   bool update_rules();
+  // Takes root's password out of the folders of standbys' members, where releases up to 0.10.0 put it.
+  // Returns those that had it.
+  std::vector<Holder> withdraw_root_password();
   // Rewrites the hosts for Ansible. The operator's variables are written only if they are missing.
   // False: the operator has something else of that name, which is left alone.
   bool update_inventory() const;

@@ -145,6 +145,14 @@ void explain_changes(const Directory& directory, const Changes& changes) {
                 "/prometheus/prometheus.yml to Prometheus's configuration."});
 }
 
+void explain_withdrawn_password(const std::vector<Holder>& members) {
+  if (members.empty()) return;
+  print_line({"The folders of ", names_of(members), " had root's password, which a standby does not need. ",
+              "Run deploy.yml, or run this as root on their machines, in this order. It needs no restart:\n",
+              "  sed -i /^ETCD_ROOT_PASSWORD_FILE=/d /etc/default/quorate\n  rm -f ", kMemberFolder, "/",
+              kRootPasswordFile, "\nThen change that password:\n  quoratectl user passwd root"});
+}
+
 void explain_rules(const Directory& directory, bool is_first_call) {
   const std::string old_rules = directory.path() + "/prometheus/" + kOldRulesFile;
   if (std::filesystem::exists(old_rules))
@@ -198,8 +206,7 @@ void explain_revocation(const Directory& directory, const std::vector<Holder*>& 
     print(
         "Clients read no revocation list. Stop the revoked member, and `member remove` or `member replace` "
         "it. deploy.yml does neither.\n");
-  if (std::ranges::any_of(holders,
-                          [](const Holder* one) { return one->is_member() || one->name == kAdministrator; }))
+  if (std::ranges::any_of(holders, &Holder::gets_root_password))
     print("That folder also held root's password. If it may have leaked:\n  quoratectl user passwd root\n");
 }
 

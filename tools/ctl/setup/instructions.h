@@ -17,6 +17,7 @@ void explain_client(const Directory& directory, const Holder& client);
 
 // For those that are installed.
 void explain_install(const std::vector<Holder*>& holders, const std::string& files);
+void explain_withdrawn_password(const std::vector<Holder>& members);
 void explain_changes(const Directory& directory, const Changes& changes);
 void explain_rules(const Directory& directory, bool is_first_call);
 // For the source of a standby that has become the primary.

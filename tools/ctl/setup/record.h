@@ -12,6 +12,7 @@ inline constexpr char kAdministrator[] = "root";
 inline constexpr char kBackupUser[] = "quorate-backup";
 inline constexpr char kFirstCluster[] = "main";
 inline constexpr char kClientCa[] = "ca";
+inline constexpr char kRootPasswordFile[] = "root-password";
 
 // A member or a client.
 struct Holder {
@@ -28,6 +29,8 @@ struct Holder {
 
   bool is_member() const { return !host.empty(); }
   bool is_backup() const { return !backup_host.empty(); }
+  // A standby copies its users from its source, so its members have no use for the password.
+  bool gets_root_password() const { return is_member() ? cluster == kFirstCluster : name == kAdministrator; }
   std::string folder() const;  // relative to --dir
   std::string url(int64_t port) const;
 };

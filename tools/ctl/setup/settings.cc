@@ -48,9 +48,10 @@ std::string member_environment(const Record& record, const Holder& member) {
                                                             {"ETCD_PEER_KEY_FILE", "peer.key"},
                                                             {"ETCD_PEER_TRUSTED_CA_FILE", "peer-ca.crt"},
                                                             {"ETCD_PEER_CRL_FILE", "revoked.crl"},
-                                                            {"ETCD_ROOT_PASSWORD_FILE", "root-password"},
                                                             {"QUORATE_LIMITS_FILE", "limits.toml"}};
   for (const auto& [variable, file] : kFiles) text << variable << "=" << kMemberFolder << "/" << file << "\n";
+  if (member.gets_root_password())
+    text << "ETCD_ROOT_PASSWORD_FILE=" << kMemberFolder << "/" << kRootPasswordFile << "\n";
   return text.str() + standby_lines(record, member.cluster);
 }
 

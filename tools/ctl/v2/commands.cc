@@ -174,6 +174,11 @@ Parameters ttl_form(const Arguments& arguments) {
 // The conditions of a compare-and-swap or compare-and-delete.
 Parameters conditions(const Arguments& arguments, const char* value_flag, const char* index_flag) {
   Parameters query;
+  // Usually an unset shell variable. The API cannot compare with an empty value.
+  if (arguments.given(value_flag) && arguments.text(value_flag).empty() && arguments.integer(index_flag) == 0)
+    fail(kBadArguments, join({"--", value_flag,
+                              " is empty, so nothing would be compared; give a value, or use --", index_flag},
+                             ""));
   if (!arguments.text(value_flag).empty()) query["prevValue"] = arguments.text(value_flag);
   if (const uint64_t index = arguments.integer(index_flag)) query["prevIndex"] = std::to_string(index);
   return query;
@@ -608,6 +613,7 @@ std::vector<Command> cluster_commands() {
 
 // `examples` keeps the texts that the commands refer to.
 Program make_program(std::deque<std::string>* examples) {
+  constexpr std::string_view kIgnoreExtraOperands[] = {"get", "ls", "watch", "cluster-health", "version"};
   Program made{
       .invocation = "ETCDCTL_API=2 quoratectl",
       .summary = "A client of the v2 API",
@@ -623,7 +629,7 @@ Program make_program(std::deque<std::string>* examples) {
   for (Command& command : cluster_commands()) made.commands.push_back(std::move(command));
   for (Command& command : made.commands) {
     if (!command.run) continue;
-    command.ignores_extra_operands = !command.name.starts_with("member ");
+    command.ignores_extra_operands = std::ranges::count(kIgnoreExtraOperands, command.name) != 0;
     command.run = std::bind_front(run_checked, command.run);
     std::vector<std::string> lines = split(command.examples, '\n');
     for (std::string& line : lines) line = join({std::string(made.invocation), line}, " ");

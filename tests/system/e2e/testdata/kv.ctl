@@ -75,7 +75,7 @@ put foo fourth --prev-kv -w json
 put foo fifth --prev-kv -w fields
 put foo sixth -w fields
 put foo seventh -w table
-put foo bar extra
+put foo bar
 del missing
 del foo
 del foo -w json

@@ -33,7 +33,7 @@ set -ttl 1099 /t v
 -output extended set /t --ttl=1099 w
 -o extended set /t --ttl -1 w
 --no-sync --timeout 20s --total-timeout 1m get --sort /t
-set /t --swap-with-value '' v
+set /t --swap-with-index 0 v
 set /t --swap-with-index -1 v
 # Formats
 -o json mkdir /d
