@@ -8,7 +8,8 @@ import dataclasses
 import subprocess
 import unittest
 
-from playbook_cases import BUILD, Case  # it makes the following importable
+import yaml
+from playbook_cases import BUILD, COLLECTION, Case  # it makes the following importable
 
 from quorate.cluster import Status
 from quorate.deploy import plan_deployment
@@ -35,6 +36,22 @@ class EnvironmentFiles(unittest.TestCase):
         self.assertEqual(EnvFile(text.replace("new", "existing")).own_values, {"A": "1"})
         self.assertEqual(EnvFile(text.replace("B=2", "B=3")).own_values["B"], "3")
         self.assertEqual(EnvFile(text).with_block(EnvFile(text).block, []), text)
+
+
+class ComposeFile(unittest.TestCase):
+    """scripts/soak.d/53-docker runs it."""
+
+    def test_the_peer_ports_listen_only_in_a_network_of_the_members(self):
+        compose = yaml.safe_load((COLLECTION.parent / "compose/compose.yaml").read_text())
+        for name, service in compose["services"].items():
+            self.assertNotIn("0.0.0.0", service["environment"]["ETCD_LISTEN_PEER_URLS"])
+            address = service["networks"]["peers"]["ipv4_address"]
+            self.assertEqual(service["environment"]["ETCD_LISTEN_PEER_URLS"], f"http://{address}:2380")
+            # Existing volumes have this URL.
+            self.assertEqual(service["environment"]["ETCD_INITIAL_ADVERTISE_PEER_URLS"], f"http://{name}:2380")
+            for other in compose["services"].values():
+                self.assertIn(f"{name}:{address}", other["extra_hosts"])
+        self.assertTrue(compose["networks"]["peers"]["internal"])
 
 
 class Plans(Case):
@@ -172,6 +189,31 @@ class Plans(Case):
             machine.has_data, machine.public_texts = False, {}
             machine.effective["ETCD_INITIAL_CLUSTER_TOKEN"] = "old"
         self.assertIn("root-password", [file["name"] for file in self.plan(create="main").steps["n1"].first_files])
+
+    def test_a_standby_loses_the_root_password_without_a_restart(self):
+        variable = "ETCD_ROOT_PASSWORD_FILE"
+        self.setup("--standby=dr", "s1=i1")
+        # As 0.10.0 wrote the folder.
+        (self.folder / "members/s1/root-password").write_text("secret\n")
+        with open(self.folder / "members/s1/quorate.env", "a") as settings:
+            settings.write(f"{variable}=/etc/quorate/member/root-password\n")
+        self.machines["s1"] = Machine(version="0.8.0", package_kind="deb")
+        steps = self.plan(create="dr").steps["s1"]
+        self.assertEqual((steps.action, steps.environment.get(variable)), ("start", None))
+        self.assertNotIn("root-password", [file["name"] for file in steps.first_files])
+
+        self.statuses["dr"] = self.healthy("dr", "following")
+        for machine in (self.installed("s1"), self.deployed("s1")):
+            self.machines["s1"] = machine
+            plan = self.plan()
+            steps = plan.steps["s1"]
+            self.assertEqual((plan.refusals, steps.action, steps.environment.get(variable)), ([], "update", None))
+            self.assertEqual([one.removes_root_password for one in plan.steps.values()], [False] * 3 + [True])
+
+        self.machines["s1"] = self.deployed("s1", f"{variable}=/etc/our-password\n")
+        self.variables["settings"] = {variable: "/etc/our-password"}
+        steps = self.plan().steps["s1"]
+        self.assertEqual((steps.removes_root_password, steps.environment[variable]), (False, "/etc/our-password"))
 
     def test_another_backup_key_is_kept_and_reported(self):
         self.setup("--backup=h1")

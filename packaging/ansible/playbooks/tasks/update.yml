@@ -16,6 +16,13 @@
     absorbed: "{{ quorate_steps.absorbed }}"
   when: quorate_steps.writes_settings
 
+# After the settings, because a member does not start without a file that they name.
+- name: Remove root's password from a standby's member
+  ansible.builtin.file:
+    path: "{{ quorate_files }}/root-password"
+    state: absent
+  when: quorate_steps.removes_root_password
+
 - name: Enable the service
   ansible.builtin.systemd:
     name: "{{ quorate_unit }}"

@@ -20,6 +20,7 @@ _LIMITS = "limits.toml"
 # A machine's own copy wins: a backup is lost with its key.
 _ROOT_PASSWORD = "root-password"
 BACKUP_KEY = "backup.key"
+_PASSWORD_VARIABLE, _PASSWORD_PATH = "ETCD_ROOT_PASSWORD_FILE", f"/etc/quorate/member/{_ROOT_PASSWORD}"
 
 
 def _numbers_of(version: str) -> list[int]:
@@ -56,6 +57,7 @@ class Steps:
     plugins: str = ""  # the new text
     plugins_file: str = ""
     writes_settings: bool = False
+    removes_root_password: bool = False  # after the settings, which may still name that file
     block: dict[str, str] = field(default_factory=dict)
     absorbed: list[str] = field(default_factory=list)
     environment: dict[str, str] = field(default_factory=dict)
@@ -86,6 +88,8 @@ class Host:
         self.variable_names: list[str] = []  # of the operator's settings
         self._layout, self._inputs = layout, inputs
         self._folder = layout.read_folder(service)
+        # A standby copies its users from its source. Releases up to 0.10.0 gave its members the password anyway.
+        self._needs_no_password = service.cluster in layout.sources
         text = self._folder.pop(f"{service.unit}.env", b"").decode("utf-8-sig", errors="replace")
         self.from_setup = EnvFile(text).effective
         if not self.from_setup:
@@ -113,6 +117,11 @@ class Host:
         names = delivery.renewals + (delivery.reissues if may_reissue else [])
         # Secrets are delivered once. But a password that another cluster has left must not found this one.
         kept = set(self.machine.digests) - (set() if self.is_installed else {_ROOT_PASSWORD})
+        if self._needs_no_password:
+            kept.add(_ROOT_PASSWORD)
+        if steps.removes_root_password and steps.action:
+            steps.words.append(f"remove {_ROOT_PASSWORD}, which a standby does not need; change that password "
+                               "afterwards with `quoratectl user passwd root`")
         names += [name for name in (_ROOT_PASSWORD, BACKUP_KEY) if name in self._folder and name not in kept]
         files = [{"name": name, "src": str(self._layout.folder / self.service.folder / name)} for name in names]
         if _LIMITS in self._folder:
@@ -166,6 +175,12 @@ class Host:
         if not isinstance(plugins or "", str):
             raise Refusal("quorate_plugins must be the text of a plugins.toml. Begin it with `|`.")
         decided = {**decided, settings.PLUGINS_DIGEST: digest(plugins.encode()) if plugins else None}
+        named = machine.effective.get(_PASSWORD_VARIABLE)
+        if _PASSWORD_VARIABLE in (*variables, *machine.unit_values) or named not in (None, "", _PASSWORD_PATH):
+            self._needs_no_password = False  # the operator has chosen otherwise
+        if self._needs_no_password:
+            decided = {**decided, _PASSWORD_VARIABLE: None}
+            steps.removes_root_password = _ROOT_PASSWORD in machine.digests
         merged = settings.merge(self.from_setup, variables, decided, machine,
                                 self.is_installed and not machine.has_block, file)
         self.variable_names = [name for name, value in variables.items() if value is not None]
@@ -173,8 +188,9 @@ class Host:
                  *(name for name in decided if name != settings.PLUGINS_DIGEST or plugins)]
         self._weigh_doubts(merged.resets(machine, given) if self.is_installed else [])
         steps.block, steps.absorbed, steps.environment = merged.block, merged.absorbed, merged.environment
-        steps.writes_settings = merged.differ_from_file(machine)
-        self.reasons_to_restart += merged.changes(machine) if self.is_installed else []
+        steps.writes_settings = merged.differ_from_file(machine) or steps.removes_root_password
+        unused = [_PASSWORD_VARIABLE] if self._needs_no_password else []
+        self.reasons_to_restart += merged.changes(machine, unused) if self.is_installed else []
         if self.service.cluster:
             self._plan_directories()
             self._plan_plugins(plugins)

@@ -34,12 +34,13 @@ class Settings:
         return sorted(name for name in names if machine.block and not _is_for_one_start(name)
                       and machine.block.get(name) != self.block.get(name))
 
-    def changes(self, machine: Machine) -> list[str]:
-        """In words, what differs from the running process, or else from the file."""
+    def changes(self, machine: Machine, unused: list[str]) -> list[str]:
+        """In words, what differs from the running process, or else from the file, apart from the `unused` names."""
         before = machine.running_values
         if before is None:
             before = {**machine.unit_values, **machine.effective}
         names = set(self.environment) | {name for name in before if name.startswith(("ETCD", "QUORATE_", "AWS_"))}
+        names.difference_update(unused)
         return [_describe_change(name, before.get(name), self.environment.get(name)) for name in sorted(names)
                 if not _is_for_one_start(name) and self.environment.get(name, "") != before.get(name, "")]
 
