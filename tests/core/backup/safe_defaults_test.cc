@@ -22,7 +22,7 @@ void expect_refusal(Server& server, const std::string& text) {
   Words check = server.command_line();
   check.emplace_back("--check-config");
   const Ended foretold = run({check}, kWait);
-  EXPECT_TRUE(foretold.code == 1 && has(foretold.err, text)) << foretold.err;
+  ASSERT_TRUE(foretold.code == 1 && has(foretold.err, text)) << foretold.err;
   ASSERT_FALSE(server.start()) << server.log();
   EXPECT_TRUE(has(server.log(), text)) << server.log();
 }
@@ -94,23 +94,33 @@ TEST_F(SafeDefaults, AMemberWithoutALeaderIsSavedOnlyOnRequest) {
   EXPECT_EQ(waiting.wait(kWait), 0) << waiting.err();
 }
 
+// A cluster of several is restored at term 2 and index 1000, which the old log continues.
 TEST_F(SafeDefaults, TheOldLogIsNotReplayedOntoARestore) {
-  const std::string log = "--wal-dir=" + folder_ / "wal";
-  Server server(quorate(), {.flags = {log}});
-  ASSERT_TRUE(server.start()) << server.log();
-  ASSERT_EQ(save(server).code, 0);
-  const client::Client client = connect({server.endpoint()});
+  const auto log_of = [&](size_t i) { return folder_ / ("wal" + to_string(i)); };
+  Cluster cluster(quorate(), {{.flags = {"--wal-dir=" + log_of(0)}}, {.flags = {"--wal-dir=" + log_of(1)}}});
+  ASSERT_TRUE(cluster.start()) << cluster.log();
+  ASSERT_EQ(save(cluster[0]).code, 0);
+  const client::Client client = connect(cluster.endpoints());
   for (int i = 0; i < 1100; ++i) ASSERT_TRUE(client.put("later", "v").ok());
-  ASSERT_EQ(server.stop(), 0);
-  ASSERT_EQ(restore(server).code, 0);
-  ASSERT_NO_FATAL_FAILURE(expect_refusal(server, "the --wal-dir that the restore had"));
-  EXPECT_TRUE(has(save(server, " --data-dir=" + server.data_dir() + " " + log).err, "the restore had"));
+  const std::string members = " --initial-cluster=" + cluster.name(0) + "=" + cluster[0].peer_url() + "," +
+                              cluster.name(1) + "=" + cluster[1].peer_url();
+  for (const size_t i : {0, 1}) {
+    cluster[i].kill9();
+    const Ended restored = restore(cluster[i], members + " --name=" + cluster.name(i) +
+                                                   " --initial-advertise-peer-urls=" + cluster[i].peer_url());
+    ASSERT_EQ(restored.code, 0) << restored.err;
+  }
+  const Ended saved = save(cluster[0], " --data-dir=" + cluster[0].data_dir() + " --wal-dir=" + log_of(0));
+  EXPECT_TRUE(has(saved.err, "the restore had")) << saved.out << saved.err;
+  ASSERT_NO_FATAL_FAILURE(expect_refusal(cluster[0], "the --wal-dir that the restore had"));
 
-  // Its own log may be moved, even before the first start.
-  fs::remove_all(folder_ / "wal");
-  fs::rename(server.data_dir() + "/member/wal", folder_ / "wal");
-  ASSERT_TRUE(server.start()) << server.log();
-  EXPECT_EQ(ctl_at(server.endpoint(), "get later").out, "");
+  // A member's own log may be moved, even before the first start.
+  for (const size_t i : {0, 1}) {
+    fs::remove_all(log_of(i));
+    fs::rename(cluster[i].data_dir() + "/member/wal", log_of(i));
+  }
+  ASSERT_TRUE(cluster.start()) << cluster.log();
+  EXPECT_EQ(connect(cluster.endpoints()).get("later")->count, 0);
 }
 
 TEST_F(SafeDefaults, ANewMemberDoesNotAdoptTheLogOfAnother) {
@@ -135,6 +145,7 @@ TEST_F(Continuous, GoesOnBesideAForcedSurvivorWhichRaisesItsRevision) {
   Cluster& cluster = *source_;
   const auto running = agent();
   const int64_t shared = put("k");
+  ASSERT_EQ(cluster.move_leader(1), "");
   ASSERT_TRUE(cluster.caught_up());
   cluster[0].kill9();
   const int64_t lost = put_at(cluster[1], "k");
