@@ -75,10 +75,12 @@ void Forwarder::on_state() {
   if (!source_ && state().follows() && state().source_cluster != 0 && parts_.env.can_reach_source()) {
     source_ = std::make_unique<SourceClient>(parts_.env.runtime.executor, parts_.env.host.source,
                                              parts_.env.options.standby, state().source_cluster);
+    permissions_.emplace(parts_.env.runtime.executor, *source_, parts_.state.auth);
   }
   for (const Shared& forward : std::exchange(held_, {})) send(forward);
   if (state().follows()) return ask_revision();
   if (source_) source_->close();
+  if (permissions_) permissions_->abort(not_connected());
   // A promoted member has all that it will get from the source.
   const api::RpcError result = state().is_standby() ? standby_is_broken(state()) : api::RpcError();
   for (std::vector<Read>* reads : {&asked_reads_, &queued_reads_}) {
@@ -207,6 +209,8 @@ void Forwarder::send(const Shared& forward) {
     return call.finish(source_ ? api::rpc_error(api::Error::kTimeout) : not_connected());
   if (!source_ || (state().role == StandbyRole::kFencing && !is_lease_query(call)))
     return held_.push_back(forward);
+  if (!forward->is_checked && !is_lease_query(call) && permissions_->applies_to(call.caller().identity.get()))
+    return check_at_source(forward);
   ++forwarded_calls_;
   forward->revision = parts_.state.store().revision();
   source_->call_raw(
@@ -221,6 +225,39 @@ void Forwarder::send(const Shared& forward) {
         if (is_repeatable && !state().follows()) return send(forward);
         forward->call->finish(error);
       });
+}
+
+void Forwarder::check_at_source(const Shared& forward) {
+  const auto on_read = [this, forward](const api::RpcError& error, const auth::AuthStore* newer) {
+    UnaryCall& call = *forward->call;
+    if (call.ended()) return;
+    if (!error.ok()) {
+      if (state().follows() && parts_.env.now_ns() + kRetryNs >= forward->deadline_ns)
+        return call.finish({api::GrpcCode::kUnavailable, error.text});
+      return scope_.after(state().follows() ? kRetryNs : 0, [this, forward] { send(forward); });
+    }
+    if (const Failure denial = newer != nullptr ? denial_by(*newer, call) : Failure())
+      return call.finish(*denial);
+    forward->is_checked = true;
+    // The copy may have caught up since it admitted the call.
+    context_.authorizer().check_after_wait(call, call.message(),
+                                           scope_.guard([this, forward](const Failure& denial) {
+                                             denial ? forward->call->finish(*denial) : send(forward);
+                                           }));
+  };
+  permissions_->read(forward->call->caller().identity, forward->deadline_ns, on_read);
+}
+
+Failure Forwarder::denial_by(const auth::AuthStore& newer, const UnaryCall& call) const {
+  const auth::Identity& identity = *call.caller().identity;
+  if (identity.principal.password_id != 0 && newer.find_user(identity.principal.name) == nullptr)
+    return api::rpc_error(api::Error::kInvalidAuthToken);
+  wire::Arena arena(max_decoded_bytes(parts_.env.options, call.caller()));
+  auth::Access access;
+  const wire::DecodeError malformed = auth::expand(call.method().id, text_of(call.message()), arena, &access);
+  if (malformed != wire::DecodeError::kNone) return api::undecodable_request(wire::text_of(malformed));
+  const std::optional<api::Error> error = auth::check(newer, parts_.state.lessor, &identity, access);
+  return error ? Failure(api::rpc_error(*error)) : std::nullopt;
 }
 
 // The write has had no effect. This member may not know yet that the fence is its own cluster's.

@@ -12,6 +12,7 @@
 #include "server/member/replication.h"
 #include "server/rpc/service_context.h"
 #include "server/standby/revision_waiters.h"
+#include "server/standby/source_permissions.h"
 #include "server/standby/source_view.h"
 #include "server/state/replicated_state.h"
 
@@ -49,8 +50,9 @@ class Forwarder final : public Upstream {
     plugin::Ref<UnaryCall> call;
     Task run_locally;
     uint64_t deadline_ns = 0;
-    int64_t revision = 0;  // of this member, when the call was sent
-    int refusals = 0;      // by a fence
+    int64_t revision = 0;     // of this member, when the call was sent
+    int refusals = 0;         // by a fence
+    bool is_checked = false;  // against the source's roles
   };
   using Shared = std::shared_ptr<Forward>;
   struct Read {
@@ -62,6 +64,8 @@ class Forwarder final : public Upstream {
   uint64_t deadline_ns() const;
   bool involves_leases(const UnaryCall& call) const;
   void send(const Shared& forward);
+  void check_at_source(const Shared& forward);
+  std::optional<api::RpcError> denial_by(const auth::AuthStore& newer, const UnaryCall& call) const;
   void on_refused(const Shared& forward);
   void on_response(const Shared& forward, const plugin::Buffer& response);
   void copy_and_reply(const Shared& forward, int64_t revision, const plugin::Buffer& response);
@@ -74,8 +78,9 @@ class Forwarder final : public Upstream {
   RevisionWaiters& revisions_;
   SourceView& view_;
   Scope scope_;
-  std::unique_ptr<SourceClient> source_;  // null until the leader has verified the source
-  std::vector<Shared> held_;              // until the state changes
+  std::unique_ptr<SourceClient> source_;          // null until the leader has verified the source
+  std::optional<SourcePermissions> permissions_;  // set with source_
+  std::vector<Shared> held_;                      // until the state changes
   std::vector<Read> queued_reads_, asked_reads_;
   api::RpcError read_error_;  // of the last request for the source's revision
   bool is_asking_ = false, has_heartbeat_ = false;
