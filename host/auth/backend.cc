@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <set>
 
 #include "host/auth/bcrypt.h"
 #include "host/auth/completions.h"
@@ -104,9 +105,27 @@ struct AsyncPlugin {
   const State state;
   const std::shared_ptr<OpenCalls> calls = std::make_shared<OpenCalls>();
   RefusalCache refusals;
+  std::set<std::string, std::less<>> reserved_logins;
   DetachedPool pool{"auth-plugin", kPluginThreads};
 };
 using Chain = std::deque<AsyncPlugin>;
+
+void read_reserved_logins(AsyncPlugin* verifier) {
+  auto* reserver = verifier->plugin.query<plugin::ReservedLogins>();
+  if (reserver == nullptr) return;
+  const Status escaped = call_behind_barrier([&] {
+    for (const ByteView name : reserver->reserved_logins())
+      verifier->reserved_logins.emplace(name.chars(), name.size);
+  });
+  if (!escaped.ok()) verifier->state->has_thrown = true;
+}
+
+// The first plugin from `index` on that reserves the name, or the chain's size. Without a name: `index`.
+size_t next_plugin(const Chain& chain, size_t index, const std::optional<std::string>& reserved_login) {
+  while (reserved_login && index < chain.size() && !chain[index].reserved_logins.contains(*reserved_login))
+    ++index;
+  return index;
+}
 
 // Where a worker thread's call of a plugin reports to.
 struct Reply {
@@ -129,7 +148,8 @@ struct ChainRequest {
   std::function<void(const AuthPlugin&, const Reply&)> call;  // on a worker thread
   std::function<Status(const AuthResult&)> check;             // of a result that is ok; may be empty
   PendingResults::Done done;
-  std::string token_digest;  // empty: it verifies no token
+  std::string token_digest;                   // empty: it verifies no token
+  std::optional<std::string> reserved_login;  // only the plugins that reserve it are asked
 };
 
 class Backend final : public HostAuthBackend {
@@ -152,7 +172,8 @@ class Backend final : public HostAuthBackend {
       const Authorizers offered{entry.query<plugin::CallerAuthorizer>(), entry.query<plugin::Authorizer>()};
       if (offered.with_caller != nullptr || offered.plain != nullptr)
         authorizers_.push_back({entry.name, offered, state});
-      if (entry.query<plugin::PasswordVerifier>() != nullptr) password_verifiers_.emplace_back(entry, state);
+      if (entry.query<plugin::PasswordVerifier>() != nullptr)
+        read_reserved_logins(&password_verifiers_.emplace_back(entry, state));
       if (entry.query<plugin::TokenVerifier>() != nullptr) token_verifiers_.emplace_back(entry, state);
       if (entry.query<plugin::TokenIssuer>() != nullptr) token_issuers_.emplace_back(entry, state);
     }
@@ -292,7 +313,10 @@ class Backend final : public HostAuthBackend {
                  : Status(Code::kInternal, "answered a login with a user of the cluster");
     };
     request.done = with_principal(std::move(done));
-    ask(&password_verifiers_, 0, std::move(request));
+    const size_t owner = next_plugin(password_verifiers_, 0, std::string(name));
+    if (owner == password_verifiers_.size()) return ask(&password_verifiers_, 0, std::move(request));
+    request.reserved_login = name;
+    ask(&password_verifiers_, owner, std::move(request));
   }
 
   bool verifies_tokens() const override { return !token_verifiers_.empty(); }
@@ -320,6 +344,7 @@ class Backend final : public HostAuthBackend {
       const PrincipalView who(principal);
       reply.call_with<IssuerCompletion>([&](IssuerCompletion* completion) {
         if (principal.needs_recheck) completion->set_recheck();
+        if (principal.expires_watches) completion->set_expires_watches();
         completion->set_password_id(principal.password_id);
         entry.query<plugin::TokenIssuer>()->issue_token(who.info(), completion);
       });
@@ -423,8 +448,13 @@ class Backend final : public HostAuthBackend {
           AsyncPlugin& from = (*chain)[index];
           if (result.is_remembered && !request.token_digest.empty())
             from.refusals.insert(request.token_digest, result.status, executor_->clock().monotonic_ns());
-          if (result.status.code() == Code::kNotFound && index + 1 < chain->size())
-            return ask(chain, index + 1, std::move(request));
+          if (result.status.code() == Code::kNotFound) {
+            const size_t next = next_plugin(*chain, index + 1, request.reserved_login);
+            if (next < chain->size()) return ask(chain, next, std::move(request));
+            // The name is known, so it is the password that is wrong.
+            if (request.reserved_login)
+              result.status = Status(Code::kInvalid, std::string(result.status.text()));
+          }
           if (result.status.ok() && request.check) result.status = request.check(result);
           if (!result.status.ok())
             result = AuthResult::of(failure_of(from.plugin.name, *from.state, result.status));

@@ -5,6 +5,7 @@
 
 #include "host/auth/open_calls.h"
 #include "host/auth/result.h"
+#include "quorate/plugin/auth_login.h"
 #include "quorate/plugin/auth_revocation.h"
 
 namespace quorate::host {
@@ -12,7 +13,8 @@ namespace quorate::host {
 template <typename Interface>
 class CompletionBase : public plugin::Counted<Interface>,
                        public plugin::PasswordBinding,
-                       public plugin::VerdictOptions {
+                       public plugin::VerdictOptions,
+                       public plugin::WatchExpiry {
  public:
   CompletionBase(PendingResults::Sender sender, OpenCalls::Token call)
       : sender_(std::move(sender)), call_(std::move(call)) {}
@@ -24,6 +26,7 @@ class CompletionBase : public plugin::Counted<Interface>,
 
   void* query(const char* id) noexcept final {
     if (std::string_view(id) == VerdictOptions::kId) return static_cast<VerdictOptions*>(this);
+    if (std::string_view(id) == WatchExpiry::kId) return static_cast<WatchExpiry*>(this);
     return std::string_view(id) == PasswordBinding::kId ? static_cast<PasswordBinding*>(this) : nullptr;
   }
   uint64_t password_id() noexcept final { return password_id_; }
@@ -34,6 +37,8 @@ class CompletionBase : public plugin::Counted<Interface>,
     return needs_recheck_;
   }
   void remember_refusal() noexcept final { is_remembered_ = true; }
+  void set_expires_watches() noexcept final { expires_watches_ = true; }
+  bool expires_watches() noexcept final { return expires_watches_; }
 
   void reject(const plugin::Status& why) noexcept final {
     complete(AuthResult::of(why.ok() ? plugin::Status(plugin::Code::kInternal, "rejected with the status ok")
@@ -53,7 +58,7 @@ class CompletionBase : public plugin::Counted<Interface>,
   const PendingResults::Sender sender_;
   OpenCalls::Token call_;
   std::atomic<bool> is_complete_{false}, needs_recheck_{false}, knows_of_recheck_{false},
-      is_remembered_{false};
+      is_remembered_{false}, expires_watches_{false};
   std::atomic<uint64_t> password_id_{0};
 };
 
@@ -64,6 +69,7 @@ class VerifierCompletion final : public CompletionBase<plugin::Completion> {
     AuthResult result = AuthResult::of_principal(info);
     if (!result.principal.external) result.principal.password_id = password_id();
     result.principal.needs_recheck = needs_recheck();
+    result.principal.expires_watches = expires_watches();
     complete(std::move(result));
   }
 };

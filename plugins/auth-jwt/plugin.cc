@@ -3,6 +3,7 @@
 #include <optional>
 #include <vector>
 
+#include "quorate/plugin/auth_login.h"
 #include "quorate/plugin/auth_revocation.h"
 #include "quorate/plugin/duration.h"
 #include "signer.h"
@@ -18,6 +19,7 @@ using plugin::Status;
 constexpr char kUser[] = "username";
 constexpr char kExternalUser[] = "external_username";
 constexpr char kRecheck[] = "recheck";
+constexpr char kExpiresWatches[] = "expires_watches";
 constexpr char kPasswordId[] = "password_id";
 
 Status invalid(const std::string& text) { return Status(Code::kInvalid, text); }
@@ -82,6 +84,20 @@ plugin::PasswordBinding* binding_of(plugin::Object* completion) {
   return static_cast<plugin::PasswordBinding*>(completion->query(plugin::PasswordBinding::kId));
 }
 
+// What the host asks a token to carry beside its principal.
+struct Terms {
+  uint64_t password_id = 0;
+  bool needs_recheck = false, expires_watches = false;
+};
+
+Terms terms_of(plugin::TokenCompletion* completion) {
+  Terms terms;
+  if (auto* binding = binding_of(completion)) terms.password_id = binding->password_id();
+  if (auto* verdict = plugin::verdict_options(completion)) terms.needs_recheck = verdict->needs_recheck();
+  if (auto* expiry = plugin::watch_expiry(completion)) terms.expires_watches = expiry->expires_watches();
+  return terms;
+}
+
 class JwtPlugin final : public plugin::Counted<plugin::Object>,
                         public plugin::AuthSetup,
                         public plugin::TokenVerifier,
@@ -106,7 +122,7 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
       if (status.ok()) status = signer_.set_keys(private_file, public_file);
       plugin::PrincipalInfo trial;  // a key that cannot sign ends the start, not the first login
       trial.name = {"trial", 5};
-      return status.ok() && signer_.can_sign() ? issue(trial, 0, false, &token) : status;
+      return status.ok() && signer_.can_sign() ? issue(trial, {}, &token) : status;
     });
   }
 
@@ -118,12 +134,7 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
   void issue_token(const plugin::PrincipalInfo& principal,
                    plugin::TokenCompletion* completion) noexcept override {
     std::string token;
-    plugin::PasswordBinding* binding = binding_of(completion);
-    const uint64_t password_id = binding == nullptr ? 0 : binding->password_id();
-    plugin::VerdictOptions* verdict = plugin::verdict_options(completion);
-    const bool needs_recheck = verdict != nullptr && verdict->needs_recheck();
-    const Status status =
-        plugin::guarded([&] { return issue(principal, password_id, needs_recheck, &token); });
+    const Status status = plugin::guarded([&] { return issue(principal, terms_of(completion), &token); });
     if (status.ok())
       completion->issue({token.data(), token.size()});
     else
@@ -148,8 +159,7 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
     return {};
   }
 
-  Status issue(const plugin::PrincipalInfo& principal, uint64_t password_id, bool needs_recheck,
-               std::string* token) const {
+  Status issue(const plugin::PrincipalInfo& principal, const Terms& terms, std::string* token) const {
     if (!signer_.can_sign())
       return Status(Code::kNotFound,
                     "token signing attempted with verify-only key; log in at a member with priv-key");
@@ -158,10 +168,12 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
                                 static_cast<json_int_t>(principal.auth_revision), "exp",
                                 static_cast<json_int_t>(now_s() + options_.ttl_s)));
     bool ok = claims != nullptr;
-    if (ok && needs_recheck) ok = json_object_set_new(claims.get(), kRecheck, json_true()) == 0;
-    if (ok && password_id != 0)
+    if (ok && terms.expires_watches)
+      ok = json_object_set_new(claims.get(), kExpiresWatches, json_true()) == 0;
+    if (ok && terms.needs_recheck) ok = json_object_set_new(claims.get(), kRecheck, json_true()) == 0;
+    if (ok && terms.password_id != 0)
       ok = json_object_set_new(claims.get(), kPasswordId,
-                               json_integer(static_cast<json_int_t>(password_id))) == 0;
+                               json_integer(static_cast<json_int_t>(terms.password_id))) == 0;
     if (ok && principal.external != 0) {
       const Json groups(json_array());
       for (const ByteView group : principal.groups)
@@ -211,6 +223,9 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
       binding->set_password_id(number_of(json_object_get(claims.get(), kPasswordId)).value_or(0));
     plugin::VerdictOptions* verdict = plugin::verdict_options(completion);
     if (verdict != nullptr && json_is_true(json_object_get(claims.get(), kRecheck))) verdict->set_recheck();
+    plugin::WatchExpiry* expiry = plugin::watch_expiry(completion);
+    if (expiry != nullptr && json_is_true(json_object_get(claims.get(), kExpiresWatches)))
+      expiry->set_expires_watches();
     completion->accept(info);
     return {};
   }

@@ -126,11 +126,14 @@ Status set_option(const plugin::Option& option, plugin::HostServices* host, Opti
     return invalid("option " + std::string(name) + " has a NUL byte");
   if (name == "url") return set_servers(value, out);
   if (name.starts_with(kRolePrefix)) return add_role(name, value, out);
-  if (name == "timeout-ms" || name == "cache-seconds" || name == "recheck-streams") {
+  if (name == "recheck-streams")
+    return plugin::OptionTable()
+        .boolean("recheck-streams", &out->rechecks_streams.emplace())
+        .apply({&option, 1});
+  if (name == "timeout-ms" || name == "cache-seconds") {
     return plugin::OptionTable()
         .integer("timeout-ms", &out->timeout_ms, 10, kMaxTimeoutMs)
         .integer("cache-seconds", &out->cache_seconds, 0, 3600)
-        .boolean("recheck-streams", &out->rechecks_streams)
         .apply({&option, 1});
   }
   std::string known = "url";

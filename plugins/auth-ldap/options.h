@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -25,7 +26,7 @@ struct Options {
   std::map<std::string, std::set<std::string>> roles_by_group;  // the key is a DN
   uint64_t timeout_ms = 3000;
   uint64_t cache_seconds = 10;
-  bool rechecks_streams = false;
+  std::optional<bool> rechecks_streams;  // none: only watches end with the login's token
 };
 
 // Checks each option by itself. The error names it. `host` resolves relative paths, and may be null.

@@ -6,6 +6,7 @@
 
 #include "directory.h"
 #include "login_cache.h"
+#include "quorate/plugin/auth_login.h"
 #include "quorate/plugin/auth_revocation.h"
 
 namespace quorate::ldap {
@@ -75,7 +76,9 @@ class LdapPlugin final : public plugin::Counted<plugin::Object>,
     const Status status = plugin::guarded([&] {
       if (Status s = check_form({name.chars(), name.size}, {password.chars(), password.size}); !s.ok())
         return s;
-      if (rechecks_streams_) {
+      plugin::WatchExpiry* expiry = plugin::watch_expiry(completion);
+      if (!rechecks_streams_.has_value() && expiry != nullptr) expiry->set_expires_watches();
+      if (rechecks_streams_.value_or(false)) {
         plugin::VerdictOptions* verdict = plugin::verdict_options(completion);
         if (verdict == nullptr) return Status(Code::kUnsupported, "recheck-streams needs Quorate 0.7.0");
         verdict->set_recheck();
@@ -131,7 +134,7 @@ class LdapPlugin final : public plugin::Counted<plugin::Object>,
   }
 
   plugin::Clock* const clock_;
-  const bool rechecks_streams_;
+  const std::optional<bool> rechecks_streams_;
   const uint64_t cache_ns_;
   Directory directory_;
   LoginCache cache_;

@@ -61,6 +61,7 @@ Status check_values(const ProviderOptions& provider) {
 // `option` is named without its provider.
 Status set_option(const plugin::Option& option, plugin::HostServices* host, ProviderOptions* out) {
   std::string interval;
+  bool rechecks_streams = false;
   std::map<std::string, std::vector<std::string>> roles;
   const Status status = plugin::OptionTable()
                             .text("issuer", &out->issuer)
@@ -74,10 +75,11 @@ Status set_option(const plugin::Option& option, plugin::HostServices* host, Prov
                             .path("bearer-token-file", &out->bearer_token_file)
                             .text("refresh-interval", &interval)
                             .text("refetch-interval", &interval)
-                            .boolean("recheck-streams", &out->rechecks_streams)
+                            .boolean("recheck-streams", &rechecks_streams)
                             .apply({&option, 1}, host);
   if (!status.ok()) return status;
   const std::string_view name = plugin::name_of(option);
+  if (name == "recheck-streams") out->rechecks_streams = rechecks_streams;
   if (name == "refresh-interval")
     return set_interval("refresh-interval", interval, &out->refresh_interval_ns);
   if (name == "refetch-interval")

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -24,7 +25,7 @@ struct ProviderOptions {
   std::string ca_file, bearer_token_file;
   std::string username_claim = "sub";
   std::vector<Rule> rules;
-  bool rechecks_streams = false;
+  std::optional<bool> rechecks_streams;  // none: all streams of a token, and the watches of a login
   uint64_t refresh_interval_ns = 600'000'000'000;
   uint64_t refetch_interval_ns = 60'000'000'000;
 };

@@ -3,6 +3,7 @@
 
 #include "claims.h"
 #include "key_cache.h"
+#include "quorate/plugin/auth_login.h"
 #include "quorate/plugin/auth_revocation.h"
 #include "quorate/plugin/json_string.h"
 
@@ -91,10 +92,27 @@ class LoginCompletion final : public plugin::Counted<Completion> {
   plugin::Log* const log_;
 };
 
+enum class Given { kAsToken, kAsPassword };
+
+// A login cannot be verified again, so its streams end whenever its session token expires. By default, that
+// spares those that carry no values.
+Status bind_streams(const ProviderOptions& options, Given given, Completion* completion) {
+  if (options.rechecks_streams.value_or(given == Given::kAsToken)) {
+    plugin::VerdictOptions* verdict = plugin::verdict_options(completion);
+    if (verdict != nullptr) verdict->set_recheck();
+    if (verdict == nullptr && options.rechecks_streams.has_value())
+      return Status(Code::kUnsupported, "recheck-streams needs Quorate 0.7.0");
+  } else if (!options.rechecks_streams.has_value()) {
+    if (plugin::WatchExpiry* expiry = plugin::watch_expiry(completion)) expiry->set_expires_watches();
+  }
+  return {};
+}
+
 class OidcPlugin final : public plugin::Counted<plugin::Object>,
                          public plugin::AuthSetup,
                          public plugin::TokenVerifier,
-                         public plugin::PasswordVerifier {
+                         public plugin::PasswordVerifier,
+                         public plugin::ReservedLogins {
  public:
   OidcPlugin(const Options& options, plugin::Files* files, plugin::Clock* clock, plugin::Log* log)
       : clock_(clock), log_(log) {
@@ -107,8 +125,11 @@ class OidcPlugin final : public plugin::Counted<plugin::Object>,
     if (wanted == AuthSetup::kId) return static_cast<AuthSetup*>(this);
     if (wanted == TokenVerifier::kId) return static_cast<TokenVerifier*>(this);
     if (wanted == PasswordVerifier::kId) return static_cast<PasswordVerifier*>(this);
+    if (wanted == ReservedLogins::kId) return static_cast<ReservedLogins*>(this);
     return nullptr;
   }
+
+  plugin::View<ByteView> reserved_logins() noexcept override { return {&login_name_, 1}; }
 
   Status load() noexcept override {
     return plugin::guarded([this] {
@@ -119,7 +140,9 @@ class OidcPlugin final : public plugin::Counted<plugin::Object>,
   }
 
   void verify_token(ByteView token, Completion* completion) noexcept override {
-    const Status status = plugin::guarded([&] { return verify({token.chars(), token.size}, completion); });
+    const Status status = plugin::guarded([&] {
+      return verify({token.chars(), token.size}, Given::kAsToken, completion);
+    });
     if (!status.ok()) completion->reject(status);
   }
 
@@ -128,7 +151,9 @@ class OidcPlugin final : public plugin::Counted<plugin::Object>,
     if (std::string_view(name.chars(), name.size) != kLoginName)
       return completion->reject(Status(Code::kNotFound, "a token is the password only of the name oidc"));
     const Status status = plugin::guarded([&] {
-      verify_token(password, plugin::make<LoginCompletion>(completion, log_).get());
+      const auto login = plugin::make<LoginCompletion>(completion, log_);
+      const Status verified = verify({password.chars(), password.size}, Given::kAsPassword, login.get());
+      if (!verified.ok()) login->reject(verified);
       return Status();
     });
     if (!status.ok()) completion->reject(status);
@@ -136,7 +161,7 @@ class OidcPlugin final : public plugin::Counted<plugin::Object>,
 
  private:
   // Ok: `completion` has its result, or will get it.
-  Status verify(std::string_view text, Completion* completion) {
+  Status verify(std::string_view text, Given given, Completion* completion) {
     std::optional<Token> token = text.size() <= plugin::kMaxTokenBytes ? Token::parse(text) : std::nullopt;
     if (!token) return Status(Code::kNotFound, "it is not a JWT of at most 15 KiB");
     const std::string_view issuer = text_at(token->claims.get(), "iss");
@@ -151,11 +176,7 @@ class OidcPlugin final : public plugin::Counted<plugin::Object>,
     // The claims come first, so that a token that would be refused anyway causes no fetch.
     if (Status s = read_user(*token, provider.options, now, &user); !s.ok()) return of_provider(name, s);
     user.expires_unix_s = std::min(user.expires_unix_s, now + kCacheSeconds);
-    if (provider.options.rechecks_streams) {
-      plugin::VerdictOptions* verdict = plugin::verdict_options(completion);
-      if (verdict == nullptr) return Status(Code::kUnsupported, "recheck-streams needs Quorate 0.7.0");
-      verdict->set_recheck();
-    }
+    if (Status s = bind_streams(provider.options, given, completion); !s.ok()) return s;
     const auto request = std::make_shared<const Request>(
         Request{name, std::move(*token), std::move(user), plugin::Ref<Completion>::share(completion)});
     const Status status = request->try_to_accept(*provider.keys.state().keys);
@@ -164,6 +185,7 @@ class OidcPlugin final : public plugin::Counted<plugin::Object>,
     return {};
   }
 
+  const ByteView login_name_{kLoginName.data(), kLoginName.size()};
   plugin::Clock* const clock_;
   plugin::Log* const log_;
   std::map<std::string, Provider, std::less<>> by_issuer_;

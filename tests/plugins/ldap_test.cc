@@ -10,6 +10,7 @@
 #include <map>
 #include <set>
 
+#include "plugins/oidc_issuer.h"
 #include "quorate/plugin/auth.h"
 #include "runtime/posix_files.h"
 #include "support/manual_executor.h"
@@ -582,21 +583,45 @@ TEST(LdapMember, ADirectoryUserCannotBecomeALocalUser) {
   EXPECT_PRED2(has, read_text(audit), R"("user":"uid=root,ou=people,dc=test")");
 }
 
-TEST(LdapMember, WithRecheckStreamsAWatchEndsWithTheTokenOfItsLogin) {
+TEST(LdapMember, AWatchEndsWithTheTokenOfItsLogin) {
   const Slapd slapd;
   write_text(slapd.dir / "secret", "a shared secret of thirty-two bytes");
-  for (const std::string& flag :
-       {std::string("--auth-token-ttl=8"),
-        "--auth-token=jwt,sign-method=HS256,ttl=8s,priv-key=" + slapd.dir / "secret"}) {
-    AuthMember member(toml_of(by_dn(slapd)) + "recheck-streams = true\n", {flag});
+  const std::string jwt = "--auth-token=jwt,sign-method=HS256,ttl=4s,priv-key=" + slapd.dir / "secret";
+  for (const auto& [option, flag] : std::vector<std::pair<std::string, std::string>>{
+           {"", "--auth-token-ttl=4"}, {"", jwt}, {"recheck-streams = true\n", jwt}}) {
+    AuthMember member(toml_of(by_dn(slapd)) + option, {flag});
     member.start();
     EXPECT_PRED2(has, member.watch_team_key(member.login("ann", "pw-ann")), "log in, and watch again");
   }
 }
 
-TEST(LdapMember, ARemovedUsersTokenEndsAtItsTtlAlthoughItIsInUseButAnOpenWatchGoesOn) {
+TEST(LdapMember, TheLoginOidcNeverReachesTheDirectoryInEitherOrder) {
   const Slapd slapd;
-  AuthMember member(toml_of(by_dn(slapd)), {"--auth-token-ttl=3"});
+  const SigningKey key("one");
+  write_text(slapd.dir / "keys", "{\"keys\": [" + key.jwk().dump() + "]}");
+  const auto token_of = [&](const char* issuer) {
+    return key.sign({{"iss", issuer}, {"aud", "quorate"}, {"sub", "ann"}, {"exp", time(nullptr) + 3600}});
+  };
+  const std::string ldap = toml_of(by_dn(slapd));
+  const std::string oidc =
+      "[[auth]]\nplugin = 'auth-oidc'\n[auth.options.p]\nissuer = 'known'\naudience = 'quorate'\n"
+      "roles.team = 'sub=ann'\nkeys-file = '" +
+      slapd.dir / "keys" + "'\n";
+  for (const std::string& toml : {ldap + oidc, oidc + ldap}) {
+    AuthMember member(toml);
+    member.start();
+    EXPECT_EQ(member.put_team_key(member.login("oidc", token_of("known"))), "ok");
+    for (const std::string& refused : {token_of("another"), std::string("an-opaque-token")})
+      EXPECT_PRED2(has, member.login("oidc", refused), kLoginFailed);
+    EXPECT_EQ(member.put_team_key(member.login("ann", "pw-ann")), "ok");
+  }
+  EXPECT_NE(slapd.count("uid=ann"), 0u);
+  EXPECT_EQ(slapd.count("uid=oidc"), 0u);
+}
+
+TEST(LdapMember, WithoutRecheckStreamsAWatchOutlastsTheTokenOfARemovedUser) {
+  const Slapd slapd;
+  AuthMember member(toml_of(by_dn(slapd)) + "recheck-streams = false\n", {"--auth-token-ttl=3"});
   member.start();
   const auto put_as_root = [&](const std::string& value) {
     return member.etcdctl({"--user=root:root-secret", "put", "/team/w", value});

@@ -411,14 +411,27 @@ TEST_F(Oidc, PassesQuoratePluginCheck) {
   EXPECT_PRED2(has, ended.out, "auth-oidc passes: 10 proved");
 }
 
-TEST_F(Oidc, WithRecheckStreamsAWatchEndsWithItsToken) {
+TEST_F(Oidc, AWatchEndsWithItsTokenOrItsLogin) {
   AuthMember member("[[auth]]\nplugin = 'auth-oidc'\n[auth.options.p]\nissuer = '" + issuer_.url +
-                    "'\nca-file = '" + issuer_.dir / "ca.crt" +
-                    "'\naudience = 'quorate'\nroles.team = 'sub=ann'\nrecheck-streams = true\n");
+                        "'\nca-file = '" + issuer_.dir / "ca.crt" +
+                        "'\naudience = 'quorate'\nroles.team = 'sub=ann'\n",
+                    {"--auth-token-ttl=4"});
   member.start();
   now_ = time(nullptr);
-  const std::string events = member.watch_team_key(key_.sign(claims({{"exp", now_ + 10}})));
+  const std::string events = member.watch_team_key(key_.sign(claims({{"exp", now_ + 6}})));
   EXPECT_PRED2(has, events, "log in, and watch again");
+  EXPECT_PRED2(has, member.watch_team_key(member.login("oidc", key_.sign(claims()))),
+               "log in, and watch again");
+}
+
+TEST_F(Oidc, TheLogOfAFailedLoginDoesNotSpellAnUnknownName) {
+  AuthMember member("[[auth]]\nplugin = 'auth-oidc'\n[auth.options.p]\nissuer = '" + issuer_.url +
+                    "'\nca-file = '" + issuer_.dir / "ca.crt" +
+                    "'\naudience = 'quorate'\nroles.team = 'sub=ann'\n");
+  member.start();
+  EXPECT_PRED2(has, member.login("e", "secret"), kLoginFailed);
+  EXPECT_EQ(member.stop(), 0);
+  EXPECT_PRED2(has, member.log(), R"("cause":"no auth plugin knows the user")");
 }
 
 TEST_F(Oidc, StockClientsPassATokenAsATokenOrAsThePassword) {

@@ -31,6 +31,8 @@ struct Principal {
   // Of a token: its open streams end once it is refused. It is verified again at that time; 0: soon.
   bool needs_recheck = false;
   uint64_t expires_unix_s = 0;
+  // As needs_recheck, but only for watches and observers of an election.
+  bool expires_watches = false;
 };
 
 // The keys [key, range_end) that a request reads or writes, with etcd's conventions for range_end.

@@ -34,6 +34,7 @@ void save(std::string_view name, const Role& role, const AuthStore::WriteRecord&
 void set_hash(std::string_view hash, User* user) {
   user->password_hash = hash;
   user->password_id = password_id_of(hash);
+  user->password_series = password_series_of(hash);
 }
 
 // etcd carries a hash in base64.
@@ -223,8 +224,10 @@ AuthStore::Result AuthStore::change(const api::AuthUserChangePasswordRequest& re
                                     const WriteRecord& write) {
   const auto user = users_.find(request.name);
   if (user == users_.end()) return Error::kUserNotFound;
+  const uint64_t series = user->second.password_series;
   if (!user->second.no_password && !decode_hash(request.hashedPassword, &user->second))
     return Error::kInvalidAuthMgmt;
+  if (user->second.password_series != series) note_revocation({user->first});
   save(user->first, user->second, write);
   return commit(write);
 }

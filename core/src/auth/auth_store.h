@@ -31,8 +31,9 @@ inline constexpr std::string_view kRoot = "root";  // the user, and the role tha
 inline constexpr size_t kMaxNameBytes = 1024;      // of a user or a role
 
 struct User {
-  std::string password_hash;  // bcrypt
-  uint64_t password_id = 0;   // password_id_of() that
+  std::string password_hash;     // bcrypt
+  uint64_t password_id = 0;      // password_id_of() that
+  uint64_t password_series = 0;  // password_series_of() that
   bool no_password = false;
   std::vector<std::string> roles;  // sorted
 };
@@ -69,8 +70,8 @@ class AuthStore {
 
   // What the principal's roles allow, valid until the next call or change. Unknown roles allow nothing.
   Grants grants_of(const Principal& principal) const;
-  // False if the changes after that generation have surely taken no permission from anybody, or from this
-  // principal.
+  // False if the changes after that generation have surely taken no permission or password from anybody, or
+  // from this principal.
   bool may_have_revoked(uint64_t since) const { return revocation_.generation > since; }
   bool may_have_revoked(uint64_t since, const Principal& principal) const;
   // How the latest change may have taken a permission from the principal.

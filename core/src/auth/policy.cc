@@ -251,6 +251,12 @@ bool has_current_password(const AuthStore& store, const Principal& principal) {
   return user != nullptr && user->password_id == principal.password_id;
 }
 
+bool has_same_password(const AuthStore& store, const Identity& identity) {
+  if (has_current_password(store, identity.principal)) return true;
+  const User* user = store.find_user(identity.principal.name);
+  return user != nullptr && user->password_series == identity.password_series;
+}
+
 void add_lease_keys(const lease::Lessor& lessor, Access* access) {
   std::set<int64_t> seen;  // a transaction may name one lease many times
   for (const Access::Lease& lease : access->leases) {

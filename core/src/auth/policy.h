@@ -55,6 +55,8 @@ std::string system_identity(const AuthStore& store);
 
 // False: the principal's token belongs to a password that was changed since, or to a user that was deleted.
 bool has_current_password(const AuthStore& store, const Principal& principal);
+// The same, but also true if that password is known to have been set again.
+bool has_same_password(const AuthStore& store, const Identity& identity);
 
 // A cluster user's roles, or an external user's groups. Valid until the next entry is applied.
 const std::vector<std::string>& roles_of(const AuthStore& store, const Principal& principal);

@@ -12,15 +12,26 @@ namespace quorate::auth {
 namespace {
 
 enum IdentityField : uint32_t { kFlags = 1, kName = 2, kGroup = 3, kPasswordHash = 4, kPasswordId = 5 };
-enum IdentityFlag : uint64_t { kPresent = 1, kExternal = 2, kSystem = 4, kHasHash = 8, kNeedsRecheck = 16 };
+enum IdentityFlag : uint64_t {
+  kPresent = 1,
+  kExternal = 2,
+  kSystem = 4,
+  kHasHash = 8,
+  kNeedsRecheck = 16,
+  kExpiresWatches = 32
+};
 
 constexpr size_t kTokenLetters = 24;  // 136 bits
+constexpr char kHashSuffixMark = '#';
+
+std::string_view without_suffix(std::string_view hash) { return hash.substr(0, hash.find(kHashSuffixMark)); }
 
 // `password_hash` may be null.
 std::string encode(const Identity& identity, const std::string* password_hash) {
   uint64_t flags = kPresent;
   if (identity.principal.external) flags |= kExternal;
   if (identity.principal.needs_recheck) flags |= kNeedsRecheck;
+  if (identity.principal.expires_watches) flags |= kExpiresWatches;
   if (identity.system) flags |= kSystem;
   if (password_hash != nullptr) flags |= kHasHash;
   wire::Writer out;
@@ -43,6 +54,15 @@ uint64_t password_id_of(std::string_view password_hash) {
   return std::max<uint64_t>(id, 1);
 }
 
+std::string renewed_hash(std::string_view password_hash, std::string_view fresh_hash) {
+  return std::string(without_suffix(password_hash)) + kHashSuffixMark +
+         std::to_string(password_id_of(fresh_hash));
+}
+
+uint64_t password_series_of(std::string_view password_hash) {
+  return password_id_of(without_suffix(password_hash));
+}
+
 std::string encode_identity(const Identity& identity) { return encode(identity, nullptr); }
 
 bool decode_identity(std::string_view bytes, Identity* out) {
@@ -59,8 +79,12 @@ bool decode_identity(std::string_view bytes, Identity* out) {
   }
   out->principal.external = (flags & kExternal) != 0;
   out->principal.needs_recheck = (flags & kNeedsRecheck) != 0;
+  out->principal.expires_watches = (flags & kExpiresWatches) != 0;
   out->system = (flags & kSystem) != 0;
-  if ((flags & kHasHash) != 0) out->principal.password_id = password_id_of(hash);
+  if ((flags & kHasHash) != 0) {
+    out->principal.password_id = password_id_of(hash);
+    out->password_series = password_series_of(hash);
+  }
   return fields.ok() && (flags & kPresent) != 0;
 }
 

@@ -458,6 +458,7 @@ void Stream::begin_long(const Watcher& w, uint64_t size, bool more) {
 void Stream::end_large(int64_t next) {
   Watcher& w = large_->watcher();
   w.advance_to(next);
+  w.is_just_past_event = true;
   w.quiet = false;
   parts_.catch_up.add(w);
   large_ = nullptr;
@@ -486,8 +487,7 @@ void Stream::arm_progress() {
 }
 
 bool Stream::may_get_progress(const Watcher& w) const {
-  return w.progress && w.synced() && w.has_begun(parts_.source.revision()) && w.pending().empty() &&
-         !blocked_;
+  return w.synced() && w.has_begun(parts_.source.revision()) && w.pending().empty() && !blocked_;
 }
 
 void Stream::on_compaction() {
@@ -501,6 +501,16 @@ void Stream::send_early_progress() {
   for (const Watcher& w : watchers_) {
     // Go's client before 3.5.9 resumes at the revision of a notification, and would get that event again.
     const bool has_latest_event = !w.quiet && w.next() > parts_.source.revision();
+    if (w.progress && may_get_progress(w) && !has_latest_event) respond({.watch_id = w.id});
+  }
+}
+
+void Stream::send_last_progress() {
+  if (is_busy()) return;
+  send_dirty();
+  for (const Watcher& w : watchers_) {
+    // As in send_early_progress(): some clients would get that event again.
+    const bool has_latest_event = w.is_just_past_event && w.next() > parts_.source.revision();
     if (may_get_progress(w) && !has_latest_event) respond({.watch_id = w.id});
   }
 }

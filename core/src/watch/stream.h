@@ -47,6 +47,9 @@ class Stream {
   bool create(const api::WatchCreateRequest&, int64_t present = 0);
   void cancel(int64_t id);
   void request_progress();
+  // Before the call ends: sends what is pending, and progress to each watcher that may have it, also if it
+  // has not asked. Otherwise a watcher of quiet keys would resume at a revision that may be compacted.
+  void send_last_progress();
   // Refuses a request for a watch.
   void refuse(std::string_view reason);
   // Shows up to `count` watchers, from the id `first` on, with etcd's conventions for their keys. Returns the

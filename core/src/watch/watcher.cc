@@ -43,6 +43,7 @@ void Pending::pack(EventRef all) {
 
 void Watcher::advance_to(int64_t revision) {
   QUORATE_ASSERT(!is_queued(), "the position of a queued watcher is fixed");
+  if (revision > next_) is_just_past_event = false;
   next_ = std::max(next_, revision);
 }
 
@@ -59,7 +60,9 @@ void Watcher::rewind() {
 }
 
 void Watcher::mark_sent() {
-  advance_to(pending_.events().back()->revision + 1);
+  const int64_t last = pending_.events().back()->revision;
+  advance_to(last + 1);
+  is_just_past_event = next_ == last + 1;
   pending_.clear();
   if (synced()) joining = Joining::kNever;
 }

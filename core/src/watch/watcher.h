@@ -110,11 +110,12 @@ struct Watcher : GroupHook, IdHook {
   const Group* group = nullptr;
   bool wants_puts = true, wants_deletes = true, previous = false;
   bool fragment : 1 = false, progress : 1 = false;
-  bool is_suspended : 1 = false;      // it counts as synced, but gets nothing
-  Joining joining = Joining::kNever;  // until it has been sent all that it lacked
-  bool quiet = false;                 // nothing was sent since the stream's last progress tick
-  bool is_dirty = false;              // in Stream::dirty_
-  bool keeps_pending = false;         // it has waited its turn for them, so a full stream does not drop them
+  bool is_suspended : 1 = false;        // it counts as synced, but gets nothing
+  bool is_just_past_event : 1 = false;  // it was sent an event of the revision before next()
+  Joining joining = Joining::kNever;    // until it has been sent all that it lacked
+  bool quiet = false;                   // nothing was sent since the stream's last progress tick
+  bool is_dirty = false;                // in Stream::dirty_
+  bool keeps_pending = false;  // it has waited its turn for them, so a full stream does not drop them
   int64_t id = 0;
   int64_t start = 0;         // the revision that it asked for: no progress is reported before; 0: none
   std::unique_ptr<Lag> lag;  // null: synced

@@ -3,6 +3,7 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <quorate/plugin/auth_lifecycle.h>
+#include <quorate/plugin/auth_login.h>
 #include <quorate/plugin/auth_revocation.h>
 #include <quorate/plugin/options.h>
 
@@ -187,6 +188,8 @@ class FilePlugin final : public plugin::Counted<plugin::Object>,
 
   // kNotFound passes the request to the next plugin. kInvalid refuses it.
   void verify_password(ByteView name, ByteView password, Completion* completion) noexcept override {
+    // Without this, a removed user's open watch goes on.
+    if (auto* expiry = plugin::watch_expiry(completion)) expiry->set_expires_watches();
     const Status status = plugin::guarded([&] {
       Accounts accounts;
       if (Status s = read_accounts(files_, options_.file, &accounts); !s.ok()) return s;

@@ -69,6 +69,24 @@ TEST_F(RoleEdit, DisablingAuthenticationResumesIt) {
   EXPECT_EQ(after(), "event ");
 }
 
+TEST_F(RoleEdit, TheSamePasswordMayBeSetMeanwhile) {
+  revoke("app", "a");
+  change_password("app");
+  ASSERT_EQ(put(root, "a"), "");
+  grant("app", Type::kRead, "a");
+  EXPECT_EQ(after(), "event ");
+}
+
+TEST_F(RoleEdit, AnotherPasswordEndsItWithoutEventsOrProgress) {
+  revoke("app", "a");
+  ASSERT_EQ(put(root, "a"), "");
+  ASSERT_EQ(as(root, Id::kAuthUserChangePassword,
+               api::AuthUserChangePasswordRequest{.name = "app", .password = "new"}),
+            "");
+  grant("app", Type::kRead, "a");
+  EXPECT_EQ(after(), "canceled ");
+}
+
 TEST_F(RoleEdit, ItsIdCanBeUsedAgain) {
   grant("app", Type::kRead, "b");
   const api::WatchCancelRequest cancel{.watch_id = 7};
@@ -104,23 +122,12 @@ INSTANTIATE_TEST_SUITE_P(CancelsAtOnce, OtherLoss, testing::Bool());
 
 TEST_P(OtherLoss, ARoleIsTakenAway) { revoke_and_grant_role(); }
 
-TEST_P(OtherLoss, TheStepsForALeakedPassword) {
-  change_password("app");
-  revoke_and_grant_role();
-}
-
 TEST_P(OtherLoss, ARoleIsDeleted) {
   EXPECT_EQ(as(root, Id::kAuthRoleDelete, api::AuthRoleDeleteRequest{.role = "app"}), "");
 }
 
 TEST_P(OtherLoss, TheUserIsDeleted) {
   EXPECT_EQ(as(root, Id::kAuthUserDelete, api::AuthUserDeleteRequest{.name = "app"}), "");
-}
-
-TEST_P(OtherLoss, AnEditAfterAChangeOfPassword) {
-  change_password("app");
-  if (!GetParam()) revoke("app", "a");
-  grant("app", Type::kRead, "a");
 }
 
 TEST_P(OtherLoss, APluginDenies) {

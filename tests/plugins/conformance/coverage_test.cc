@@ -12,6 +12,7 @@
 #include "quorate/plugin/auth_channel.h"
 #include "quorate/plugin/auth_channel_health.h"
 #include "quorate/plugin/auth_lifecycle.h"
+#include "quorate/plugin/auth_login.h"
 #include "quorate/plugin/auth_policy.h"
 #include "quorate/plugin/auth_revocation.h"
 #include "quorate/plugin/http.h"
@@ -282,10 +283,11 @@ struct ChannelSpy final : Spy<Channel, ChannelFiles, Certificates, ChannelHealth
   void report(ChannelHealthSink* sink) noexcept override { CALL(ChannelHealth, report)(sink); }
 };
 
-struct AuthSpy final
-    : Spy<Object, AuthSetup, Identity, PasswordVerifier, TokenVerifier, TokenIssuer, Authorizer,
-          CallerAuthorizer, CertificateIdentity, AuthReload, AuthStop, AuthCounters, PolicyVersion> {
+struct AuthSpy final : Spy<Object, AuthSetup, Identity, PasswordVerifier, TokenVerifier, TokenIssuer,
+                           Authorizer, CallerAuthorizer, CertificateIdentity, AuthReload, AuthStop,
+                           AuthCounters, PolicyVersion, ReservedLogins> {
   using Spy::Spy;
+  View<ByteView> reserved_logins() noexcept override { return CALL(ReservedLogins, reserved_logins)(); }
   Status reload() noexcept override { return CALL(AuthReload, reload)(); }
   void stop() noexcept override { CALL(AuthStop, stop)(); }
   void counters(CounterSink* sink) noexcept override { CALL(AuthCounters, counters)(sink); }
@@ -379,6 +381,7 @@ Names methods_of_plugins() {
                              "HostNames",
                              "HostNameCheck",
                              "VerdictOptions",
+                             "WatchExpiry",
                              "CounterSink",
                              "SecretOptions",
                              "UploadBudget",
@@ -425,6 +428,7 @@ TEST(CheckerCoverage, EveryMethodOfTheSdkIsCalled) {
              {"logins-complete", "issuer", "authorizer", "certificates", "reload", "stop", "counters",
               "policy-version"},
              broken("auth-planted"), auth, {{"frozen-file", crt}});
+  run_checks(auth_suite(), {"unknown-users"}, broken("auth-planted"), auth);
   const std::string sample = QUORATE_BINARY_DIR "/tests/plugins/libauth-sound.so";
   run_checks(auth_suite(), {"identity", "authorizer"}, sample, auth, {{"fault", "policy-for-any-host"}});
 

@@ -64,21 +64,14 @@ class Vendor(unittest.TestCase):
         self.member.put("/app/k")
         self.assertIn("events", kept.stdout.readline())
 
-    def test_the_template_keeps_the_watch_of_an_expired_login(self):
+    def test_the_template_ends_the_watch_of_an_expired_login(self):
         users = self.folder / "users"
-        users.write_text((ROOT / "docs/examples/auth-plugin/users.txt").read_text().replace("user alice", "user bob")
-                         + f"token removed {hashlib.sha256(b'removed').hexdigest()} developers\n")
+        users.write_text((ROOT / "docs/examples/auth-plugin/users.txt").read_text().replace("user alice", "user bob"))
         self.configure(TEMPLATE + f"file = '{users}'\nroles.alice = 'developers'")
         self.member.flags["auth-token-ttl"] = 5
         self.start()
         token = self.member.call("auth/authenticate", None, name="bob", password="wonderland")["token"]
-        kept, removed = self.watch(token), self.watch("removed")
-        users.write_text("")
-        removed.communicate(timeout=TIMEOUT)  # after 10 s, so a recheck would have found the expired login
-        self.assertRaisesRegex(Failed, "invalid auth token", self.member.request, "/v3/kv/range",
-                               json.dumps({"key": b64("/app/k")}), {"Authorization": token})
-        self.member.put("/app/k")
-        self.assertIn("events", kept.stdout.readline())
+        self.assertIn("log in, and watch again", self.watch(token).communicate(timeout=TIMEOUT)[0])
 
     def test_the_first_template_refuses_bad_tokens_and_ends_the_watch_of_an_expired_one(self):
         def signed(claims):
@@ -102,10 +95,8 @@ class Vendor(unittest.TestCase):
         audit = self.member.flags["audit-log"] = self.folder / "audit"
         self.configure(TEMPLATE + f"file = '{ROOT}/docs/examples/auth-plugin/users.txt'\nroles.alice = 'others'")
         self.start()
-        # The later names stand for one that a plugin quotes in its reason, as it is or in lower case.
-        for name, cause in (("bob", "no such user"), ("such", "no (unknown user) user"),
-                            ("No Such", "(unknown user) user")):
-            self.check_failed_login(name, f"plugin auth-file: {cause}")
+        for name in ("bob", "e", "such"):
+            self.check_failed_login(name, "no auth plugin knows the user")
         self.member.call("auth/user/delete", name="alice")
         self.check_failed_login("alice", "plugin auth-file: none of the account's groups is mapped to a role")
         self.member.stop()
@@ -113,11 +104,15 @@ class Vendor(unittest.TestCase):
         self.assertNotIn("auth-file", audit.read_text())
 
     def check_failed_login(self, name, cause):
+        def causes():
+            return [json.loads(line) for line in self.member.log().splitlines() if "a login failed" in line]
+
         def logged():  # The member logs at most one refusal a second.
             with self.assertRaises(Failed) as refusal:
                 self.member.call("auth/authenticate", None, name=name, password="wonderland")
             self.assertNotIn("auth-file", str(refusal.exception))
-            return [json.loads(line) for line in self.member.log().splitlines() if cause in line]
+            return causes()[before:]
+        before = len(causes())
         line = wait_for(logged, cause)[0]
         self.assertEqual((line["msg"], line["user"], line["cause"]), ("a login failed", "(unknown user)", cause))
 

@@ -149,9 +149,7 @@ void Authorization::end_account() {
   const std::string& name = current_->name;
   const bool is_root = (current_->rights & kRoot) != 0;
   const auto end = [&](const char* ending, uint32_t rights_left, Id method, const auto& request) {
-    // As in etcd, a watch outlives its token.
-    after_end_ = {
-        .ending = ending, .rights_left = rights_left, .ends_watches = method != Id::kAuthUserChangePassword};
+    after_end_ = {.ending = ending, .rights_left = rights_left};
     administer(method, request, &Authorization::on_ended, &Authorization::add_user);
   };
   switch (dice_.below(is_root ? 3 : 5)) {
@@ -178,7 +176,6 @@ void Authorization::on_ended() {
   ended_ = current_;
   ended_->ending = after_end_.ending;
   ended_->rights_left = after_end_.rights_left;
-  ended_->ends_watches = after_end_.ends_watches;
   ended_->end_revision = admin_revision_;
   check_watch(*ended_);
   // Most members have not applied the change yet.
@@ -307,7 +304,7 @@ void Authorization::watch(const AccountRef& account) {
 
 void Authorization::check_watch(const Account& account) {
   const bool may_never_read = (account.rights & kRead) == 0;
-  if (account.watched_revision > account.end_revision && (may_never_read || account.ends_watches)) {
+  if (account.watched_revision > account.end_revision && (may_never_read || !account.ending.empty())) {
     report("a watch without permission got revision " + std::to_string(account.watched_revision) + " (" +
            account.name + ", " + (may_never_read ? "which may not read" : account.ending) + ")");
   }

@@ -43,7 +43,6 @@ class Authorization {
     std::string ending;
     uint32_t rights_left = 0;
     int64_t end_revision = 0;
-    bool ends_watches = false;
 
     plugin::Ref<test::RemoteCall> watch;
     int64_t watched_revision = 0;  // of the last event

@@ -4,6 +4,7 @@
 #include <random>
 #include <thread>
 
+#include "quorate/plugin/auth_login.h"
 #include "tools/check/auth/near_misses.h"
 #include "tools/check/auth/requests.h"
 #include "tools/check/usage.h"
@@ -65,6 +66,11 @@ void check_unknown_users(const Target& target) {
     step("a login as " + quote(name));
     require_refused(log_in(verifier, name, password));
   }
+  auto* reserver = instance.find<plugin::ReservedLogins>();
+  if (reserver == nullptr) return;
+  for (const plugin::ByteView name :
+       no_block("reserved_logins()", [&] { return reserver->reserved_logins(); }))
+    require(name.size != 0, "reserved_logins() has an empty name");
 }
 
 void check_wrong_passwords(const Target& target) {
@@ -158,6 +164,7 @@ Principal random_principal(std::mt19937_64& random) {
     principal.groups.push_back(std::to_string(i) + text(groups > 5 ? 1 : 24));
   principal.password_id = principal.external ? 0 : 1 + random() % ((uint64_t{1} << 48) - 1);
   principal.needs_recheck = principal.external && principal.auth_revision % 2 == 0;
+  principal.expires_watches = principal.external && !principal.needs_recheck;
   return principal;
 }
 
@@ -196,6 +203,8 @@ void check_issuer(const Target& target) {
             "set_password_id() was given another number than password_id() had returned");
     require(!token.principal.needs_recheck || result.principal.needs_recheck,
             "needs_recheck() was true for the issuer, but the verifier did not call set_recheck()");
+    require(!token.principal.expires_watches || result.principal.expires_watches,
+            "expires_watches() was true for the issuer, but the verifier did not call set_expires_watches()");
     if (principal.password_id != 0 && result.principal.password_id == 0)
       lacking = "the number of PasswordBinding";
     if (!principal.external && result.principal.auth_revision == 0) lacking = "auth_revision";

@@ -7,6 +7,7 @@
 #include <mutex>
 #include <optional>
 
+#include "quorate/plugin/auth_login.h"
 #include "quorate/plugin/auth_revocation.h"
 
 namespace quorate::check::auth {
@@ -55,7 +56,8 @@ class Outcome {
 template <typename Interface>
 class Recorder : public plugin::Counted<Interface>,
                  public plugin::PasswordBinding,
-                 public plugin::VerdictOptions {
+                 public plugin::VerdictOptions,
+                 public plugin::WatchExpiry {
  public:
   Recorder(std::shared_ptr<Outcome> outcome, uint64_t password_id)
       : outcome_(std::move(outcome)), password_id_(password_id) {
@@ -67,6 +69,7 @@ class Recorder : public plugin::Counted<Interface>,
   }
   void* query(const char* id) noexcept final {
     if (std::string_view(id) == VerdictOptions::kId) return static_cast<VerdictOptions*>(this);
+    if (std::string_view(id) == WatchExpiry::kId) return static_cast<WatchExpiry*>(this);
     return std::string_view(id) == PasswordBinding::kId ? static_cast<PasswordBinding*>(this) : nullptr;
   }
   uint64_t password_id() noexcept final { return password_id_; }
@@ -82,7 +85,13 @@ class Recorder : public plugin::Counted<Interface>,
   void remember_refusal() noexcept final {
     require(!has_result_, "remember_refusal() was called after the answer, when it has no effect");
   }
-  bool offers_recheck = false;
+  void set_expires_watches() noexcept final {
+    require(!has_result_,
+            "set_expires_watches() was called after the answer, so the host would end no watch");
+    expires_watches_ = true;
+  }
+  bool expires_watches() noexcept final { return expires_watches_ = offers_watch_expiry; }
+  bool offers_recheck = false, offers_watch_expiry = false;
 
   void reject(const Status& why) noexcept final {
     has_result_ = true;
@@ -94,6 +103,7 @@ class Recorder : public plugin::Counted<Interface>,
   void record(AuthResult result) {
     has_result_ = true;
     result.principal.needs_recheck = needs_recheck_;
+    result.principal.expires_watches = expires_watches_;
     result.principal.password_id = password_id_;
     outcome_->complete(result, result.status.text());
   }
@@ -101,7 +111,7 @@ class Recorder : public plugin::Counted<Interface>,
  private:
   const std::shared_ptr<Outcome> outcome_;
   std::atomic<uint64_t> password_id_;
-  std::atomic<bool> has_result_{false}, needs_recheck_{false};
+  std::atomic<bool> has_result_{false}, needs_recheck_{false}, expires_watches_{false};
 };
 
 struct PrincipalRecorder final : Recorder<plugin::Completion> {
@@ -155,6 +165,7 @@ AuthResult issue(TokenIssuer* issuer, const Principal& principal) {
                                      .auth_revision = principal.auth_revision};
     const auto recorder = plugin::make<TokenRecorder>(outcome, principal.password_id);
     recorder->offers_recheck = principal.needs_recheck;
+    recorder->offers_watch_expiry = principal.expires_watches;
     issuer->issue_token(info, recorder.get());
   }
   return outcome->wait();

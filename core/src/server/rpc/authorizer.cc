@@ -65,22 +65,35 @@ api::RpcError v2_denial(const ReplicatedState& state, const auth::Identity& iden
   return denial;
 }
 
+// Setting the same password again must cost no lease, so the tokens that it ends may still renew one. Patroni
+// 3.0 gives up its leader when a renewal is refused.
+std::shared_ptr<const auth::Identity> for_renewal(const auth::AuthStore& store,
+                                                  std::shared_ptr<const auth::Identity> identity) {
+  if (auth::has_current_password(store, identity->principal) || !auth::has_same_password(store, *identity))
+    return identity;
+  auth::Identity renewer = *identity;
+  renewer.principal.password_id = store.find_user(renewer.principal.name)->password_id;
+  return std::make_shared<const auth::Identity>(std::move(renewer));
+}
+
 constexpr std::string_view kUnknownUser = "(unknown user)";
 
-// A plugin's reason may quote the name, also in another case. The host has put "plugin NAME: " before it, and
-// has turned each byte that is not printable ASCII into a question mark. It also cuts a long reason short, so
-// the beginning of the name counts as a quote.
-void hide_name(std::string_view name, std::string* cause) {
+// Whether a plugin's reason has the name as a word, also in another case. The host has put "plugin NAME: "
+// before it, and has turned each byte that is not printable ASCII into a question mark. It also cuts a long
+// reason short, so the beginning of the name counts as a quote.
+bool quotes_name(std::string_view cause, std::string_view name) {
   constexpr size_t kComparedBytes = 32;
   const auto folded = [](char c) { return c < ' ' || c > '~' ? '?' : std::tolower(c); };
+  const auto is_in_word = [&](size_t at) {
+    return at < cause.size() && std::isalnum(folded(cause[at])) != 0;
+  };
   const std::string_view start = name.substr(0, kComparedBytes);
-  if (start.empty()) return;
-  for (size_t at = cause->find(": "); at < cause->size(); ++at) {
-    if (!std::ranges::equal(std::string_view(*cause).substr(at, start.size()), start, {}, folded, folded))
-      continue;
-    cause->replace(at, name.size(), kUnknownUser);
-    at += kUnknownUser.size() - 1;
+  for (size_t at = cause.find(": "); !start.empty() && at < cause.size(); ++at) {
+    if (std::ranges::equal(cause.substr(at, start.size()), start, {}, folded, folded) &&
+        (start != name || (!is_in_word(at - 1) && !is_in_word(at + start.size()))))
+      return true;
   }
+  return false;
 }
 
 }  // namespace
@@ -285,7 +298,8 @@ Authorizer::Denial Authorizer::identify(Call& call, bool rechecks_token) {
   if (!token.empty()) {
     auto identity = auth::index_of_token(token) ? parts_.tokens.find(token, parts_.env.now_ns()) : nullptr;
     if (identity == nullptr) return api::rpc_error(Error::kInvalidAuthToken);
-    call.set_identity(std::move(identity));
+    const bool renews = call.method_id() == api::MethodId::kLeaseKeepAlive;
+    call.set_identity(renews ? for_renewal(parts_.state.auth, std::move(identity)) : std::move(identity));
     return std::nullopt;
   }
   if (AuthBackend* backend = parts_.env.host.auth; backend != nullptr && call.connection() != nullptr) {
@@ -307,18 +321,21 @@ Authorizer::Denial Authorizer::adopt(Call& call, Principal principal, std::strin
     return api::rpc_error(Error::kAuthOldRevision);
   // It was issued in a history that a restore has replaced.
   if (principal.auth_revision > parts_.state.auth.revision()) return api::rpc_error(Error::kInvalidAuthToken);
-  if (method == "token" && !principal.external && principal.password_id == 0) {
-    if (const auth::User* user = parts_.state.auth.find_user(principal.name))
-      principal.password_id = user->password_id;
+  auth::Identity identity{.principal = std::move(principal), .method = method};
+  if (method == "token" && !identity.principal.external) {
+    const auth::User* user = parts_.state.auth.find_user(identity.principal.name);
+    if (user != nullptr && auth::has_current_password(parts_.state.auth, identity.principal)) {
+      identity.principal.password_id = user->password_id;
+      identity.password_series = user->password_series;
+    }
   }
-  call.set_identity(std::make_shared<const auth::Identity>(
-      auth::Identity{.principal = std::move(principal), .method = method}));
+  call.set_identity(std::make_shared<const auth::Identity>(std::move(identity)));
   return std::nullopt;
 }
 
 Authorizer::Denial Authorizer::check(const Call& call, const auth::Access& access) const {
   const auth::Identity* identity = call.caller().identity.get();
-  // A lock that was granted to a valid token goes on after a change of password, as a watch does.
+  // A lock that was granted to a valid token goes on after a change of password: it reveals no value.
   if (identity != nullptr && !identity->system && call.caller().origin != Caller::Origin::kInternal &&
       !auth::has_current_password(parts_.state.auth, identity->principal))
     return api::rpc_error(Error::kInvalidAuthToken);
@@ -359,11 +376,21 @@ Authorizer::Denial Authorizer::check_read(Call& call, std::string_view key, std:
             auth::check(parts_.state.auth, parts_.state.lessor, call.caller().identity.get(), access))
       denial = api::rpc_error(*error);
   }
+  if (!denial) denial = check_password(call);
   if (!denial) denial = ask_plugins(call, call.method_id(), access);
   if (denial) audit(call, {}, access, denial);
   // Its watches may be older than authentication.
   if (!denial && !call.is_rechecked()) call.context().recheck().on_allowed(call);
   return denial;
+}
+
+Authorizer::Denial Authorizer::check_password(const Call& call) const {
+  const Caller& caller = call.caller();
+  if (!parts_.state.auth.enabled() || !caller.identity || caller.origin == Caller::Origin::kInternal ||
+      auth::has_same_password(parts_.state.auth, *caller.identity))
+    return std::nullopt;
+  return api::RpcError{api::GrpcCode::kUnavailable,
+                       "etcdserver: the user's password was changed; log in, and call again"};
 }
 
 bool Authorizer::awaits_role_edit(const Call& call, std::string_view key, std::string_view range_end,
@@ -374,7 +401,7 @@ bool Authorizer::awaits_role_edit(const Call& call, std::string_view key, std::s
   const Loss loss = parts_.state.auth.latest_loss(identity->principal);
   if (loss == Loss::kOther || (loss == Loss::kNone && !is_suspended)) return false;
   const auth::Access access{.level = auth::Level::kUser, .keys = {{key, range_end, false}}};
-  return auth::has_current_password(parts_.state.auth, identity->principal) &&
+  return auth::has_same_password(parts_.state.auth, *identity) &&
          auth::check(parts_.state.auth, parts_.state.lessor, identity, access) &&
          !ask_plugins(call, call.method_id(), access);
 }
@@ -421,11 +448,12 @@ void Authorizer::on_failed(const Call& call, const plugin::Buffer& request, cons
 void Authorizer::on_login(const Call& call, Principal principal, const Denial& denial,
                           std::string_view cause) {
   if (denial) {
-    std::string logged_cause(cause);
-    // An unknown name may be a password that was typed into the wrong field.
-    if (parts_.state.auth.find_user(principal.name) == nullptr)
-      hide_name(std::exchange(principal.name, kUnknownUser), &logged_cause);
-    warn(call, "a login failed", denial->text, principal.name, logged_cause);
+    // An unknown name may be a password that was typed into the wrong field. The reason is withheld as a
+    // whole, because gaps in a known text would spell the name.
+    if (parts_.state.auth.find_user(principal.name) == nullptr &&
+        quotes_name(cause, std::exchange(principal.name, kUnknownUser)))
+      cause = "a plugin has refused the login";
+    warn(call, "a login failed", denial->text, principal.name, cause);
   }
   if (AuthBackend* backend = parts_.env.host.auth; backend != nullptr && backend->audits())
     audit_login(*backend, call, principal, denial);

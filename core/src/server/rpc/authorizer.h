@@ -65,6 +65,9 @@ class Authorizer {
   Denial check_also(Call& call, plugin::Buffer request);
   // Whether a stream that is reading these keys may go on.
   Denial check_read(Call& call, std::string_view key, std::string_view range_end);
+  // Denies, with Unavailable, a client's stream whose login had another password than its user has now.
+  // check_read() includes it.
+  Denial check_password(const Call& call) const;
   // Whether check_read() would deny only because a role's permissions were edited: by the latest change, or
   // with `is_suspended` by an earlier one. Not audited.
   bool awaits_role_edit(const Call& call, std::string_view key, std::string_view range_end,

@@ -240,6 +240,8 @@ class StreamCall : public Call {
     on_auth_change();
     return std::nullopt;
   }
+  // Ends the call because its credentials have ended. The client is expected to resume it with new ones.
+  virtual void finish_for_resume(const api::RpcError& error) { finish(error); }
   // It needs on_auth_change() also for a change that only grants.
   virtual bool has_suspended_watches() const { return false; }
 

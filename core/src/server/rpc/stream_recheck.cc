@@ -18,9 +18,10 @@ bool waits_for_lock(api::MethodId id) {
   return id == api::MethodId::kLock || id == api::MethodId::kElectionCampaign;
 }
 
-bool is_open_ended(api::MethodId id) {
-  return api::is_watch(id) || waits_for_lock(id) || id == api::MethodId::kLeaseKeepAlive ||
-         id == api::MethodId::kElectionObserve;
+bool ends_with_token(api::MethodId id, const Principal& principal) {
+  if (api::is_watch(id) || id == api::MethodId::kElectionObserve)
+    return principal.needs_recheck || principal.expires_watches;
+  return principal.needs_recheck && (waits_for_lock(id) || id == api::MethodId::kLeaseKeepAlive);
 }
 
 bool has_same_rights(const Principal& a, const Principal& b) {
@@ -46,8 +47,8 @@ StreamRecheck::StreamRecheck(const MemberEnv& env, ReplicatedState& state,
 
 void StreamRecheck::on_allowed(Call& call) {
   const Caller& caller = call.caller();
-  if (!caller.identity || !caller.identity->principal.needs_recheck ||
-      caller.origin != Caller::Origin::kClient || !caller.credentials || !is_open_ended(call.method_id()))
+  if (!caller.identity || caller.origin != Caller::Origin::kClient || !caller.credentials ||
+      !ends_with_token(call.method_id(), caller.identity->principal))
     return;
   Token& token = tokens_[caller.credentials->token];
   const bool is_new = !call.is_rechecked();
@@ -154,7 +155,8 @@ void StreamRecheck::make_visits() {
     Call& call = *visit.call;
     if (call.ended()) continue;
     if (visit.error) {
-      call.finish(ending_of(call, *visit.error));
+      const api::RpcError error = ending_of(call, *visit.error);
+      call.as_stream() != nullptr ? call.as_stream()->finish_for_resume(error) : call.finish(error);
     } else if (waits_for_lock(call.method_id())) {
       if (const auto denial = call.context().authorizer().check_lock(static_cast<UnaryCall&>(call)))
         call.finish(*denial);

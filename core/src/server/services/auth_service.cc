@@ -68,6 +68,33 @@ void propose_without_password(const Ref<UnaryCall>& call, Change change, std::st
   propose_change(call->context(), call, change, wire::encode_to_string(request));
 }
 
+// A hash begins with its algorithm and cost, and its last '$' ends them.
+bool has_same_cost(std::string_view a, std::string_view b) {
+  return a.substr(0, a.rfind('$')) == b.substr(0, b.rfind('$'));
+}
+
+// Tools set a password again at each run. That must end no watch, so such a password keeps its hash.
+void propose_hash(const Ref<UnaryCall>& call, const api::AuthUserChangePasswordRequest& request,
+                  const std::string& hash, Permit permit) {
+  const auto propose = [call](std::string_view chosen) {
+    propose_without_password<api::AuthUserChangePasswordRequest>(call, Change::kUserChangePassword, chosen);
+  };
+  ServiceContext& context = call->context();
+  const auth::User* user = context.auth().find_user(request.name);
+  if (user == nullptr || !has_same_cost(user->password_hash, hash)) return propose(hash);
+  context.auth_backend()->check_password(
+      request.password, user->password_hash,
+      context.scope().guard([call, propose, hash, renewed = auth::renewed_hash(user->password_hash, hash),
+                             permit = std::move(permit)](const Status& is_same) {
+        if (!call->ended()) propose(is_same.ok() ? renewed : hash);
+      }));
+}
+
+void propose_hash(const Ref<UnaryCall>& call, const api::AuthUserAddRequest&, const std::string& hash,
+                  Permit) {
+  propose_without_password<api::AuthUserAddRequest>(call, Change::kUserAdd, hash);
+}
+
 template <typename Request>
 void hash_and_propose(ServiceContext& context, const Ref<UnaryCall>& call, Change change) {
   wire::Arena arena;
@@ -76,19 +103,21 @@ void hash_and_propose(ServiceContext& context, const Ref<UnaryCall>& call, Chang
   if (!needs_hash(request)) return propose_without_password<Request>(call, change, {});
   if (context.auth_backend() == nullptr)
     return call->finish(api::unimplemented("this node cannot hash passwords"));
-  // The password lies in the call's message.
-  with_permit(*context.limits().password_hashes, call,
-              [&context, call, change, password = request.password](Permit permit) {
-                context.auth_backend()->hash_password(
-                    password, context.scope().guard([call, change, permit = std::move(permit)](
-                                                        const Status& status, const std::string& hash) {
-                      if (call->ended()) return;
-                      if (status.ok()) return propose_without_password<Request>(call, change, hash);
-                      const bool is_input = status.code() == Code::kInvalid;
-                      call->finish({is_input ? api::GrpcCode::kInvalidArgument : api::GrpcCode::kUnavailable,
-                                    std::string("etcdserver: ") + status.text()});
-                    }));
-              });
+  // The name and the password lie in the call's message.
+  with_permit(
+      *context.limits().password_hashes, call,
+      [&context, call, request = Request{.name = request.name, .password = request.password}](Permit permit) {
+        context.auth_backend()->hash_password(
+            request.password,
+            context.scope().guard([call, request, permit = std::move(permit)](
+                                      const Status& status, const std::string& hash) mutable {
+              if (call->ended()) return;
+              if (status.ok()) return propose_hash(call, request, hash, std::move(permit));
+              const bool is_input = status.code() == Code::kInvalid;
+              call->finish({is_input ? api::GrpcCode::kInvalidArgument : api::GrpcCode::kUnavailable,
+                            std::string("etcdserver: ") + status.text()});
+            }));
+      });
 }
 
 // ---- Logins
@@ -113,6 +142,8 @@ class Login : public std::enable_shared_from_this<Login> {
     if (backend == nullptr) return refuse(api::rpc_error(Error::kAuthFailed));
     const auth::User* user = context_.auth().find_user(name_);
     if (user != nullptr && user->no_password) return refuse(api::untranslated(api::kNoPasswordUser));
+    // A user can have the hash of an empty password, from a script's unset variable or from etcd.
+    if (password_.empty()) return refuse(api::rpc_error(Error::kAuthFailed), true, "the password is empty");
     // An unknown user's password is checked against no hash, which takes as long as any other check.
     const bool external = user == nullptr && backend->verifies_passwords();
     const auto of_address = queue_ = context_.limits().logins.queue_of(attempt_, external);
@@ -208,8 +239,11 @@ class Login : public std::enable_shared_from_this<Login> {
     if (principal.external && (status.ok() || is_wrong))
       context_.limits().logins.last_plugin_verdict_ns = context_.now_ns();
     // A wrong password counts even if the client has not waited for the response.
-    if (is_wrong)
-      return refuse(api::rpc_error(Error::kAuthFailed), true, principal.external ? status.text() : "");
+    if (is_wrong) {
+      // A plugin's text may quote the name, and one that nobody knows may be a password.
+      const char* cause = status.code() == Code::kNotFound ? "no auth plugin knows the user" : status.text();
+      return refuse(api::rpc_error(Error::kAuthFailed), true, principal.external ? cause : "");
+    }
     address_permit_.release();
     if (!status.ok()) return fail("cannot verify the password", status);
     if (call_->ended()) return;

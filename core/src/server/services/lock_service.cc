@@ -411,6 +411,10 @@ class ObserveCall final : public ServerStreamCall {
   void on_writable() noexcept override {
     if (telling_) telling_->on_writable();
   }
+  // Its internal calls check the permissions.
+  void on_auth_change() override {
+    if (const auto denial = context().authorizer().check_password(*this)) finish(*denial);
+  }
 
  private:
   void begin(const plugin::Buffer& message) override {

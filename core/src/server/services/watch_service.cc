@@ -67,6 +67,10 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   std::optional<int64_t> check_some_watches(int64_t first) override {
     return permissions().check_some(first);
   }
+  void finish_for_resume(const api::RpcError& error) override {
+    if (!ended()) stream_->send_last_progress();
+    finish(error);
+  }
   bool has_suspended_watches() const override {
     return extras_.exists() && extras_->permissions.has_suspended_watches();
   }

@@ -26,6 +26,7 @@
 #include <openssl/hmac.h>
 #include <quorate/plugin/auth_certificate.h>
 #include <quorate/plugin/auth_lifecycle.h>
+#include <quorate/plugin/auth_login.h>
 #include <quorate/plugin/auth_policy.h>
 #include <quorate/plugin/auth_revocation.h>
 #include <quorate/plugin/options.h>
@@ -137,7 +138,8 @@ class Planted final : public Counted<Object>,
                       public AuthReload,
                       public AuthStop,
                       public AuthCounters,
-                      public PolicyVersion {
+                      public PolicyVersion,
+                      public ReservedLogins {
  public:
   Planted(uint64_t fault, Secret prefix, HostServices* host)
       : fault_(fault),
@@ -159,9 +161,11 @@ class Planted final : public Counted<Object>,
     if (wanted == AuthStop::kId) return static_cast<AuthStop*>(this);
     if (wanted == AuthCounters::kId) return static_cast<AuthCounters*>(this);
     if (wanted == PolicyVersion::kId) return static_cast<PolicyVersion*>(this);
+    if (wanted == ReservedLogins::kId) return static_cast<ReservedLogins*>(this);
     return nullptr;
   }
 
+  View<ByteView> reserved_logins() noexcept override { return {}; }
   Status load() noexcept override { return reload(); }
   Status reload() noexcept override {
     std::string prefix = "/nothing";

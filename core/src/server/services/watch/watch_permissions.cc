@@ -37,7 +37,10 @@ std::optional<int64_t> WatchPermissions::check_some(int64_t first_id) {
     if (end_suspension(id) && !denial) stream_.resume(id);
   };
   const std::optional<int64_t> next_id = stream_.visit(first_id, kWatchesAtATime, check);
-  if (stream_denial) call_.finish(stream_error_for(*stream_denial));
+  if (stream_denial) {
+    const auto old_password = context.authorizer().check_password(call_);
+    old_password ? call_.finish_for_resume(*old_password) : call_.finish(stream_error_for(*stream_denial));
+  }
   for (const int64_t id : to_cancel) {
     if (!call_.ended()) stream_.revoke(id, api::to_string(denied));
   }

@@ -1,5 +1,6 @@
 // Checks the watches of one Watch call again after users, roles or a plugin's policy have changed. A watch
-// that is no longer permitted is cancelled, and gets no further event.
+// that is no longer permitted is cancelled, and gets no further event. A change of the user's password ends
+// the whole call.
 //
 // Tools edit a role by revoking a permission and then granting another. So a watch that may be in the middle
 // of such an edit is first suspended, for up to 5 s. It gets no events meanwhile, and misses none if it
