@@ -23,13 +23,14 @@ os.environ["no_proxy"] = "*"
 
 
 class Node(contextlib.AbstractContextManager):
-    def __init__(self, folder, name, api_name, *store_ports):
+    def __init__(self, folder, name, api_name, *store_ports, **options):
         self.api_port, self.sql_port = free_ports(2)
         self.data = f"{folder}/{name}"
         self.log = f"{folder}/{name}.log"
         api, sql = f"127.0.0.1:{self.api_port}", f"127.0.0.1:{self.sql_port}"
         config = {
-            "scope": "soak", "name": name, api_name: {"hosts": [f"127.0.0.1:{port}" for port in store_ports]},
+            "scope": "soak", "name": name,
+            api_name: {"hosts": [f"127.0.0.1:{port}" for port in store_ports], **options},
             "restapi": {"listen": api, "connect_address": api},
             "bootstrap": {"dcs": {"ttl": 20, "loop_wait": 2, "retry_timeout": 5}, "initdb": ["no-sync"]},
             "postgresql": {
