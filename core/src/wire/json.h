@@ -1,7 +1,7 @@
 // Messages to JSON and back, by the conventions of etcd's HTTP gateway (grpc-gateway with proto names):
 // 64-bit integers are strings, bytes base64, enums names, defaults left out. Input may use lowerCamel names,
-// numbers or strings, either base64 alphabet, enum names or numbers; unknown fields and unknown enum names
-// are ignored.
+// numbers or strings, either base64 alphabet, enum names in any letter case or numbers. Unknown fields are
+// ignored; an unknown enum name is an error.
 #pragma once
 
 #include <string>

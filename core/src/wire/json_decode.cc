@@ -83,9 +83,7 @@ class JsonDecoder {
     }
     uint64_t scalar = 0;
     std::string_view bytes;
-    bool ignored = false;
-    if (!(is_scalar(f.kind) ? read_scalar(f, &scalar, &ignored) : read_bytes_of(f, &bytes))) return false;
-    if (ignored) return true;
+    if (!(is_scalar(f.kind) ? read_scalar(f, &scalar) : read_bytes_of(f, &bytes))) return false;
     void* at = place_for(table, f, out, in_.arena());
     if (at == nullptr) return too_large();
     if (is_scalar(f.kind))
@@ -101,6 +99,8 @@ class JsonDecoder {
     constexpr size_t kShown = 64;
     std::string shown(in_.since(start).substr(0, kShown));
     while (!valid_utf8(shown)) shown.pop_back();
+    for (size_t i = 0; f.kind == Kind::kEnum && i < f.enumeration->count; ++i)
+      shown.append(i == 0 ? "; use one of " : ", ").append(f.enumeration->values[i].name);
     return in_.fail_at(start, std::string("invalid value for ") + kKindNames[static_cast<int>(f.kind)] +
                                   " field " + camel_of(f.name) + ": " + shown);
   }
@@ -122,7 +122,7 @@ class JsonDecoder {
     return in_.skip(1) && invalid(f, start);
   }
 
-  bool read_scalar(const Field& f, uint64_t* v, bool* ignored) {
+  bool read_scalar(const Field& f, uint64_t* v) {
     char c = in_.peek();
     size_t start = in_.position();
     if (f.kind == Kind::kBool) {
@@ -133,7 +133,10 @@ class JsonDecoder {
     std::string_view digits;
     if (c == '"') {
       if (!in_.string(&digits)) return false;
-      if (f.kind == Kind::kEnum) return read_enum_name(f, digits, v, ignored);
+      if (const EnumValue* known = f.kind == Kind::kEnum ? f.enumeration->find(digits) : nullptr) {
+        *v = static_cast<uint64_t>(int64_t{known->number});
+        return true;
+      }
       JsonLexer quoted(digits, in_.arena());
       std::string_view all = digits;
       if (!quoted.number(&digits) || digits != all) return invalid(f, start);
@@ -143,14 +146,6 @@ class JsonDecoder {
       return other_value(f, start);
     }
     return to_integer(f.kind, digits, v) || invalid(f, start);
-  }
-
-  // A name this enum does not have is ignored, as unknown fields are: a newer client may know more.
-  bool read_enum_name(const Field& f, std::string_view name, uint64_t* v, bool* ignored) {
-    const EnumValue* known = f.enumeration->find(name);
-    *ignored = known == nullptr;
-    if (known != nullptr) *v = static_cast<uint64_t>(int64_t{known->number});
-    return true;
   }
 
   static bool to_integer(Kind kind, std::string_view digits, uint64_t* v) {

@@ -260,12 +260,13 @@ TEST(Json, DepthIsBounded) {
   EXPECT_NE(error_of<api::TxnRequest>(arrays).find("recursion"), std::string::npos);
 }
 
-TEST(Json, UnknownEnumNamesAreIgnored) {
+TEST(Json, EnumNamesHaveAnyLetterCaseAndMustBeKnown) {
   Arena arena;
   api::RangeRequest m;
-  ASSERT_TRUE(from_json(&m, R"({"sort_order":"SIDEWAYS","sort_target":7})", arena).ok);
-  EXPECT_EQ(m.sort_order, api::RangeRequest::SortOrder::kNone);
-  EXPECT_EQ(to_json(m), R"({"sort_target":7})");
+  ASSERT_TRUE(from_json(&m, R"({"sort_order":"Descend","sort_target":"7"})", arena).ok);
+  EXPECT_EQ(to_json(m), R"({"sort_order":"DESCEND","sort_target":7})");
+  EXPECT_NE(error_of<api::RangeRequest>(R"({"sort_order":"SIDEWAYS"})").find("one of NONE, ASCEND, DESCEND"),
+            std::string::npos);
 }
 
 TEST(Json, Escapes) {
