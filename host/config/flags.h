@@ -1,6 +1,7 @@
 // Every flag of the server: one table that drives the command line, the environment, the YAML file, --help,
 // --check-config and docs/reference/flags.md. Names, defaults and meanings are those of etcd 3.7.1, but for
-// the default of snapshot-count; the flags that only Quorate has are in the section of that name.
+// the defaults of snapshot-count, cors and host-whitelist; the flags that only Quorate has are in the section
+// of that name.
 #pragma once
 
 #include <cstdint>

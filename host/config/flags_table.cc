@@ -198,8 +198,11 @@ const std::vector<FlagRow> kFlags = {
     {kSecurity, "cipher-suites", kList, "", kHonoured, "Cipher suites of TLS 1.2."},
     {kSecurity, "tls-min-version", kText, "TLS1.2", kHonoured, "The oldest TLS to accept."},
     {kSecurity, "tls-max-version", kText, "", kHonoured, "The newest TLS to accept."},
-    {kSecurity, "cors", kText, "*", kHonoured, "Origins that browsers may call from."},
-    {kSecurity, "host-whitelist", kText, "*", kHonoured, "Host names that plain HTTP requests may ask for."},
+    {kSecurity, "cors", kText, "", kHonoured,
+     "Origins whose pages may call the member, or * for all. Empty: a page of another origin needs a token."},
+    {kSecurity, "host-whitelist", kText, "", kHonoured,
+     "Host names that plain HTTP requests may ask for, or * for all. Empty: all, but a page that calls over "
+     "loopback must use localhost, an IP address or an advertised name."},
 
     {kAuth, "auth-token", kText, "simple", kHonoured,
      "Token type: simple, or jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=5m."},
@@ -270,7 +273,7 @@ const std::vector<FlagRow> kFlags = {
      "A YAML file. Other flags and variables are then ignored with a warning, except --plugins, "
      "--check-config "
      "and those of a restore or a standby. The revocation lists, --audit-log and --limits-file count unless "
-     "the file sets them.",
+     "the file sets them. An ignored security setting that differs from the file refuses the start.",
      "", ""},
     {kGeneral, "version", kBool, "false", kHonoured, "Print the version and exit.", "", ""},
 

@@ -31,8 +31,13 @@ std::string gzip_page(std::string_view text) {
 }  // namespace
 
 gateway::AccessOptions http_access(const Config& config) {
-  return {config.values.list("cors"), config.values.list("host-whitelist"),
-          config.values.boolean("client-cert-auth") || !config.values.text("trusted-ca-file").empty()};
+  const FlagValues& values = config.values;
+  gateway::AccessOptions access{
+      values.list("cors"), values.list("host-whitelist"),
+      values.boolean("client-cert-auth") || !values.text("trusted-ca-file").empty()};
+  for (const std::string& text : config.node.client_urls)
+    if (Url url; parse_url(text, &url, true).ok()) access.advertised_hosts.push_back(url.host);
+  return access;
 }
 
 std::vector<std::string> console_urls(const Config& config) {

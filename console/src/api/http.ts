@@ -25,9 +25,12 @@ async function errorOf(response: Response): Promise<ApiError> {
 
 /** Returns a successful response, or throws an ApiError. */
 export async function post(path: string, body: object, init: RequestInit): Promise<Response> {
+  // Behind a reverse proxy, this tells the member that the page is its own.
+  const headers = new Headers(init.headers);
+  headers.set("X-Requested-With", "console");
   let response: Response;
   try {
-    response = await fetch(`../v3/${path}`, { ...init, method: "POST", body: JSON.stringify(body) });
+    response = await fetch(`../v3/${path}`, { ...init, headers, method: "POST", body: JSON.stringify(body) });
   } catch {
     throw lostMember();
   }

@@ -324,12 +324,8 @@ plugin::HttpReader* serve(plugin::CallHandler* calls, const std::function<bool()
   if (method == nullptr) return call->refuse(GrpcCode::kNotFound, "Not Found");
   if (request.method != "POST" && !is_websocket)
     return call->refuse(GrpcCode::kUnimplemented, "Method Not Allowed");
-  if (request.needs_token && (token_of(request).empty() || !verifies_tokens())) {
-    return call->refuse(
-        GrpcCode::kPermissionDenied,
-        "a page of another origin cannot use the client certificate; list the origin in --cors, "
-        "or enable authentication and send a token");
-  }
+  if (request.needs_token && (token_of(request).empty() || !verifies_tokens()))
+    return call->refuse(GrpcCode::kPermissionDenied, kForeignOrigin);
   plugin::CallInfo info;
   if (const std::string_view timeout = request.header("grpc-timeout"); !timeout.empty()) {
     uint64_t ns = 0;

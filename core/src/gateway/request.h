@@ -17,6 +17,11 @@ inline plugin::ByteView bytes(std::string_view s) { return {s.data(), s.size()};
 inline constexpr std::string_view kJson = "application/json";
 inline constexpr std::string_view kPlainText = "text/plain; charset=utf-8";
 
+inline constexpr std::string_view kForeignOrigin =
+    "the request comes from a page of another origin; list the origin in --cors, or enable authentication "
+    "and "
+    "send a token";
+
 // A response header. The name is in lower case.
 struct Field {
   std::string_view name;
@@ -31,8 +36,8 @@ struct Request {
   std::string_view path;          // percent-decoded
   std::string_view query;         // as sent, without the '?'
   std::string_view allow_origin;  // the value of Access-Control-Allow-Origin; empty: no CORS headers
-  // A page of another origin, which --cors does not list by name, may have sent it with the user's client
-  // certificate: browsers attach that to the requests of any page. Only a token that is verified admits it.
+  // A page of another origin has sent it, and --cors does not allow that origin. Only a token that is
+  // verified admits it. With a client certificate, which browsers attach for any page, "*" allows no origin.
   bool needs_token = false;
 
   // The first header of that name (lower case), or empty.

@@ -12,7 +12,9 @@ bool contains(const std::vector<std::string>& list, std::string_view item) {
   return std::find(list.begin(), list.end(), item) != list.end();
 }
 
-bool allows_all(const std::vector<std::string>& list) { return list.empty() || contains(list, "*"); }
+bool allows(const std::vector<std::string>& list, std::string_view item) {
+  return contains(list, "*") || contains(list, item);
+}
 
 // Without the port, and without the brackets of an IPv6 address.
 std::string_view host_name(std::string_view authority) {
@@ -23,6 +25,28 @@ std::string_view host_name(std::string_view authority) {
 bool is_same_origin(std::string_view origin, std::string_view authority) {
   const size_t scheme = origin.find("://");
   return scheme != std::string_view::npos && origin.substr(scheme + 3) == authority;
+}
+
+// Behind a reverse proxy, the Host is not the one that the browser asked for. No page can set the first
+// header, which browsers send only to https and localhost. A page of another origin cannot set the second,
+// because no response to OPTIONS allows it.
+bool is_marked_same_origin(const Request& request) {
+  return request.header("sec-fetch-site") == "same-origin" || !request.header("x-requested-with").empty();
+}
+
+bool is_loopback_address(std::string_view address) {
+  return address.starts_with("127.") || address.starts_with("[::1]") || address.starts_with("[::ffff:127.");
+}
+
+// No name server decides where these lead.
+bool is_address_or_localhost(std::string_view host) {
+  return host == "localhost" || host.ends_with(".localhost") || host.find(':') != std::string_view::npos ||
+         host.find_first_not_of("0123456789.") == std::string_view::npos;
+}
+
+// Their routes obey Request::needs_token.
+bool is_api_path(std::string_view path) {
+  return path.starts_with("/v3/") || path.starts_with("/v3beta/") || path.starts_with("/v2/");
 }
 
 std::string unknown_host(std::string_view host) {
@@ -64,23 +88,41 @@ void Router::on_request(const plugin::HttpRequest& head, plugin::HttpWriter* wri
   *out = route->handler(request, writer);
 }
 
+// A site that lets its name resolve to 127.0.0.1 has the same origin as this member.
+bool Router::may_be_rebound(const Request& request) const {
+  const plugin::ConnectionInfo& connection = request.head.connection->info();
+  const std::string_view host = host_name(text(request.head.authority));
+  return connection.secure == 0 && is_loopback_address(text(connection.local_address)) &&
+         !is_address_or_localhost(host) && !allows(access_.host_whitelist, host) &&
+         !contains(access_.advertised_hosts, host);
+}
+
 // False: a response has been sent.
 bool Router::admit(Request* request, plugin::HttpWriter* writer) const {
+  const plugin::ConnectionInfo& connection = request->head.connection->info();
   const std::string_view authority = text(request->head.authority);
-  if (request->head.connection->info().secure == 0 && !allows_all(access_.host_whitelist) &&
-      !contains(access_.host_whitelist, host_name(authority))) {
+  if (connection.secure == 0 && !access_.host_whitelist.empty() &&
+      !allows(access_.host_whitelist, host_name(authority))) {
     send_text(writer, {}, 421, unknown_host(host_name(authority)));
     return false;
   }
   const std::string_view origin = request->header("origin");
+  const bool allows_any = contains(access_.cors_origins, "*");
   const bool is_listed = origin != "*" && contains(access_.cors_origins, origin);
-  request->allow_origin = allows_all(access_.cors_origins) ? "*" : is_listed ? origin : "";
+  if (!origin.empty() && !allows_any && !is_listed && may_be_rebound(*request)) {
+    send_text(writer, {}, 403, unknown_host(host_name(authority)));
+    return false;
+  }
   const bool is_trusted = origin.empty() || is_listed || is_same_origin(origin, authority);
-  const plugin::ConnectionInfo& connection = request->head.connection->info();
-  request->needs_token =
-      !is_trusted && (!connection.principal.empty() ||
-                      request->head.connection->query(plugin::ClientCertificate::kId) != nullptr ||
-                      (connection.secure != 0 && access_.requires_certificates));
+  const bool has_certificate = !connection.principal.empty() ||
+                               request->head.connection->query(plugin::ClientCertificate::kId) != nullptr ||
+                               (connection.secure != 0 && access_.requires_certificates);
+  request->needs_token = !is_trusted && (has_certificate || !(allows_any || is_marked_same_origin(*request)));
+  // Without --cors, a foreign page may only try a token on the APIs. It can neither read the metrics, nor get
+  // the permission that a browser needs to send gRPC, which does not pass this router.
+  const bool is_readable =
+      allows_any || (access_.cors_origins.empty() && (is_trusted || is_api_path(request->path)));
+  request->allow_origin = is_readable ? "*" : is_listed ? origin : "";
   // Browsers do not apply CORS to WebSockets; the server has to.
   if (request->head.is_websocket != 0 && request->allow_origin.empty() && !is_trusted) {
     send_text(writer, {}, 403, "the origin of this WebSocket is not in --cors");

@@ -14,12 +14,13 @@
 
 namespace quorate::gateway {
 
-// For both lists, "*" or an empty list allows everything.
+// In both lists, "*" allows everything. docs/reference/http.md has the rules for empty ones.
 struct AccessOptions {
   std::vector<std::string> cors_origins;
   std::vector<std::string> host_whitelist;  // applies to connections without TLS
   // Every TLS client has presented a certificate, also one that names no principal.
   bool requires_certificates = false;
+  std::vector<std::string> advertised_hosts{};  // of the client URLs
 };
 
 class Router final : public plugin::HttpHandler {
@@ -44,6 +45,7 @@ class Router final : public plugin::HttpHandler {
     RawHandler handler;
   };
   bool admit(Request* request, plugin::HttpWriter* writer) const;
+  bool may_be_rebound(const Request& request) const;
   const Route* find(plugin::ListenerRole role, std::string_view path) const;
 
   const AccessOptions access_;

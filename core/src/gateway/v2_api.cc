@@ -135,6 +135,9 @@ class V2Api {
       : node_(node), calls_(node, executor, new_sha256) {}
 
   void serve(const Ref<Exchange>& exchange) {
+    if (exchange->needs_token() &&
+        (exchange->header("authorization").empty() || !node_->monitor().status().auth_enabled))
+      return respond_message(*exchange, 403, kForeignOrigin);
     const std::string_view path = exchange->path();
     const auto is_below = [path](std::string_view prefix) {
       return path.starts_with(prefix) && (path.size() == prefix.size() || path[prefix.size()] == '/');

@@ -140,9 +140,7 @@ class V2Calls::Call final : public plugin::Counted<plugin::ServerWriter> {
 
   void call_with_token() {
     if (!exchange_->needs_token() || (!token_.empty() && auth_is_enabled())) return call(method_, request_);
-    end({GrpcCode::kUnauthenticated,
-         "a page of another origin cannot use the client certificate; list the origin in --cors, or enable "
-         "authentication and send a password"});
+    end({GrpcCode::kUnauthenticated, std::string(kForeignOrigin)});
   }
 
   // The server is not entered again from within its own callback.

@@ -294,7 +294,7 @@ def differences(expected, actual):
 
 
 def main(binary, option=None):
-    with Member(binary) as member:
+    with Member(binary, ["--cors=*"]) as member:  # etcd's default
         transcript = Transcript(member.port)
         transcript.put(b"medium", 40_000)
         transcript.put(b"large", 400_000)

@@ -284,13 +284,13 @@ class Users(Test):
         context = ssl.create_default_context(cafile=cluster.ca[0])
         context.load_cert_chain(*make_certificate(cluster.folder, "ann", "/CN=ann", cluster.ca))
         foreign = {"Origin": "https://other.example"}
-        for expected, key, headers in [(200, "/app/file", {}), (401, "/other/secret", {}), (401, "/app/file", foreign),
+        for expected, key, headers in [(200, "/app/file", {}), (401, "/other/secret", {}), (403, "/app/file", foreign),
                                        (401, "/app/file", {**foreign, **basic("ann", "wrong")}),
                                        (200, "/other/secret", {**foreign, **basic("root", "secret")})]:
             self.assertEqual(Client(self.member, headers, context).status("GET", key), expected, (key, headers))
         self.as_root("auth disable")
         for unverified in ({"Authorization": "Bearer x"}, basic("x", "y")):
-            self.assertEqual(Client(self.member, {**foreign, **unverified}, context).status("GET", "/app/file"), 401)
+            self.assertEqual(Client(self.member, {**foreign, **unverified}, context).status("GET", "/app/file"), 403)
 
 
 class Limits(Test):
