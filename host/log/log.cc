@@ -157,7 +157,7 @@ Status LogSink::open(const LogOptions& options, std::unique_ptr<LogSink>* out) {
     Output::start(made->outputs_.back());
   };
   std::unique_ptr<LogTarget> target;
-  const mode_t mode = options.rotate ? 0600 : 0644;  // as etcd
+  const mode_t mode = options.rotate ? 0600 : 0640;  // slow requests are logged with their keys
   bool all_files = true;
   for (const std::string& name : options.outputs) {
     bool is_stdout = name == "stdout";

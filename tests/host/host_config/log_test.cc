@@ -112,7 +112,7 @@ TEST(Sink, WritesToEveryOutputWhatItsLevelLetsPass) {
   EXPECT_NE(std::string(status.text()).find(folder / "no/such/x.log"), std::string::npos) << status.text();
 }
 
-TEST(Sink, ANewFileHasEtcdsMode) {
+TEST(Sink, ANewFileIsNotForOtherUsers) {
   const TempDir folder;
   const auto mode_under = [&](mode_t mask, bool rotate) {
     LogOptions options = to({folder / (std::to_string(mask) + (rotate ? "-rotated.log" : ".log"))});
@@ -124,8 +124,8 @@ TEST(Sink, ANewFileHasEtcdsMode) {
     EXPECT_EQ(stat(options.outputs[0].c_str(), &info), 0);
     return info.st_mode & 0777;
   };
-  EXPECT_EQ(mode_under(022, false), 0644U);
-  EXPECT_EQ(mode_under(027, false), 0640U);
+  EXPECT_EQ(mode_under(022, false), 0640U);
+  EXPECT_EQ(mode_under(077, false), 0600U);
   EXPECT_EQ(mode_under(022, true), 0600U);
 }
 
