@@ -126,7 +126,8 @@ class LimitsReader : TomlReader {
           table, "quota",
           "there may be at most " + std::to_string(PrefixQuota::kMaxCount) + "; use shorter prefixes");
     PrefixQuota quota;
-    Status status = check_keys(table, "quota.", {"prefix", "size", "keys", "enforce"});
+    Status status = check_keys(table, "quota.", {"prefix", "name", "size", "keys", "enforce"});
+    if (status.ok()) status = read_name(table, &quota.name);
     if (status.ok()) status = read_prefix(table, &quota.prefix);
     if (status.ok()) status = read_count(table, "quota", "keys", &quota.keys);
     if (status.ok()) status = read_enforce(table, "quota", &quota.enforce);
@@ -143,16 +144,33 @@ class LimitsReader : TomlReader {
     return {};
   }
 
+  Status read_name(const toml::table& table, std::string* name) {
+    const toml::node* node = table.get("name");
+    if (node == nullptr) return {};
+    if (Status s = read_text(table, "quota", "name", name); !s.ok()) return s;
+    if (Status s = check_label(*node, "quota.name", *name); !s.ok()) return s;
+    if (name->find_first_not_of("0123456789") == std::string::npos)
+      return wrong(*node, "quota.name", "must not be a number, which stands for a quota without a name");
+    if (std::ranges::count(quotas_, *name, &PrefixQuota::name) != 0)
+      return wrong(*node, "quota.name", in_quotes(*name) + " is the name of another quota");
+    return {};
+  }
+
+  // A metric's label could not tell control characters apart.
+  Status check_label(const toml::node& node, const std::string& key, const std::string& text) const {
+    if (text.size() <= PrefixQuota::kMaxPrefixBytes &&
+        std::ranges::none_of(text, [](uint8_t c) { return c < ' '; }))
+      return {};
+    return wrong(node, key,
+                 "must have at most " + std::to_string(PrefixQuota::kMaxPrefixBytes) +
+                     " bytes, and no control characters");
+  }
+
   Status read_prefix(const toml::table& table, std::string* prefix) {
     const toml::node* node = table.get("prefix");
     if (node == nullptr) return wrong(table, "quota", R"(needs a prefix, such as prefix = "/app/")");
     if (Status s = read_text(table, "quota", "prefix", prefix); !s.ok()) return s;
-    // A metric's label could not tell control characters apart.
-    if (prefix->size() > PrefixQuota::kMaxPrefixBytes ||
-        std::ranges::any_of(*prefix, [](uint8_t c) { return c < ' '; }))
-      return wrong(*node, "quota.prefix",
-                   "must have at most " + std::to_string(PrefixQuota::kMaxPrefixBytes) +
-                       " bytes, and no control characters");
+    if (Status s = check_label(*node, "quota.prefix", *prefix); !s.ok()) return s;
     warn_of_pattern(*node, "quota.prefix", *prefix);
     for (const PrefixQuota& other : quotas_) {
       if (other.prefix.starts_with(*prefix) || prefix->starts_with(other.prefix))

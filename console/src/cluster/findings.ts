@@ -202,7 +202,8 @@ function* checkPrefixQuotas(cluster: Cluster): Generator<Finding> {
   for (const [prefix, { labels, value }] of new Map(ascending.map((sample) => [sample.labels.prefix ?? "", sample]))) {
     if (value < QUOTA_WARNING) continue;
     const effect = labels.enforced !== "true" ? ", which is not enforced" : value >= 1 ? ", and refuses new keys" : "";
-    const problem = `The prefix ${prefix} uses ${formatPercent(value, 1)} of its quota${effect}.`;
+    const subject = /^\d+$/.test(prefix) ? `of quota ${prefix}` : prefix;
+    const problem = `The prefix ${subject} uses ${formatPercent(value, 1)} of its quota${effect}.`;
     yield { ...warning("prefix-quota", problem), page: "space" };
   }
   if (new Set(ofMembers.map((samples) => JSON.stringify(samples.map(({ labels }) => labels)))).size > 1) {

@@ -32,6 +32,7 @@ struct PrefixQuota {
   std::string prefix;
   std::optional<uint64_t> size, keys;  // bytes with history, and live keys. Absent: not limited
   bool enforce = true;                 // false: it is only reported
+  std::string name{};                  // stands for the prefix in metrics. Empty: its position, from 1
 };
 
 struct CallerLimits {

@@ -300,6 +300,13 @@ void write_waits(const Limits& limits, uint64_t now_ns, MetricsWriter* out) {
                (*budget)->used(), {{"use", use}});
 }
 
+// Authentication is enabled, or this member cannot know yet.
+bool may_need_login(const NodeMonitor::Parts& parts) {
+  return parts.state.auth.enabled() || parts.status.is_auth_replay_pending() ||
+         parts.status.is_root_setup_pending() || !parts.status.is_state_good() || !parts.state.has_store() ||
+         parts.state.store().applied() == Index(0);
+}
+
 }  // namespace
 
 void NodeMonitor::enable_extensive_metrics() { parts_.env.metrics->rpc.extensive = true; }
@@ -307,6 +314,7 @@ void NodeMonitor::enable_extensive_metrics() { parts_.env.metrics->rpc.extensive
 void NodeMonitor::share_metrics(std::function<void(MetricsWriter*)> host_metrics) {
   context_.set_metrics_source([this, host_metrics = std::move(host_metrics)](MetricsWriter* out) {
     write_metrics(out);
+    if (may_need_login(parts_)) context_.quotas().write_prefixes(out);
     host_metrics(out);
   });
 }
@@ -323,7 +331,7 @@ void NodeMonitor::write_metrics(MetricsWriter* out) {
   write_integrity(parts_, *repair_.snapshots(), repair_.self_check(), out);
   write_waits(context_.limits(), parts_.env.now_ns(), out);
   context_.load().write_metrics(out);
-  context_.quotas().write_metrics(out);
+  context_.quotas().write_metrics(may_need_login(parts_), out);
   out->gauge("quorate_authorizer_inactive",
              "1 if an authorizer plugin is loaded and authentication is disabled.",
              context_.authorizer().has_inactive_plugin());

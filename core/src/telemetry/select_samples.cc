@@ -10,9 +10,9 @@ std::string select_samples(std::string_view page, std::span<const std::string_vi
   std::string selected;
   while (!page.empty()) {
     const std::string_view line = page.substr(0, std::min(page.find('\n'), page.size() - 1) + 1);
+    const std::string_view name = line.substr(0, line.find('{'));
     const auto selects = [&](std::string_view prefix) {
-      return line.starts_with(kCertificateUserMetric) ? prefix == kCertificateUserMetric
-                                                      : line.starts_with(prefix);
+      return is_root_sample(name) ? prefix == name : line.starts_with(prefix);
     };
     if (std::ranges::any_of(prefixes, selects)) selected += line;
     page.remove_prefix(line.size());

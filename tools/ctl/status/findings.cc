@@ -348,9 +348,11 @@ class Inspection {
       const char* effect = !is_enforced ? ", which is not enforced"
                            : share >= 1 ? ", and refuses new keys"
                                         : "";
+      const bool is_number = prefix.find_first_not_of("0123456789") == std::string::npos;
       warn("prefix-quota", 0,
-           join({"The prefix ", printable(prefix), " uses ", format_fixed(std::floor(100 * share), 0),
-                 " % of its quota", effect, ". Run \"quoratectl du\"."},
+           join({is_number ? "The prefix of quota " : "The prefix ", printable(prefix), " uses ",
+                 format_fixed(std::floor(100 * share), 0), " % of its quota", effect,
+                 ". Run \"quoratectl du\"."},
                 ""));
     }
     if (variants.size() > 1)

@@ -4,6 +4,8 @@
 #include <memory>
 
 #include "client/internal/address.h"
+#include "inspect.pb.h"
+#include "quorate/client/connection.h"
 #include "telemetry/root_samples.h"
 #include "tools/common/curl.h"
 #include "tools/ctl/text.h"
@@ -143,6 +145,27 @@ Page fetch_page(const std::string& endpoint, const client::Options& options) {
   return page;
 }
 
+// Where keys need a login, the metrics have the names of quotas. Only root gets the prefixes behind them.
+void resolve_quota_names(const std::string& endpoint, client::Options options, Report* report) {
+  options.endpoints = {endpoint};
+  const client::Result<std::shared_ptr<client::Connection>> connection = client::Connection::open(options);
+  quoratepb::MemberRequest request;
+  request.add_metrics(std::string(telemetry::kQuotaPrefixMetric));
+  quoratepb::MemberResponse response;
+  client::CallOptions call;
+  call.require_leader = false;
+  if (!connection.ok() || !(*connection)->call("/quoratepb.Inspect/Member", request, response, call).ok())
+    return;
+  decltype(report->prefix_quotas) resolved;
+  for (const std::string& line : split(response.metrics(), '\n')) {
+    std::optional<Sample> sample = parse_sample(line);
+    if (!sample) continue;
+    if (const auto quota = report->prefix_quotas.extract(sample->labels["name"]))
+      resolved[sample->labels["prefix"]] = quota.mapped();
+  }
+  report->prefix_quotas.merge(resolved);
+}
+
 }  // namespace
 
 // NAME{LABEL="VALUE",...} NUMBER
@@ -248,6 +271,7 @@ Report fetch_metrics(const std::string& endpoint, const client::Options& options
   if (page.error.empty()) report = parse_metrics(filter ? filter(page.body) : page.body);
   if (report.id == 0) report.metrics_error = page.error.empty() ? "the page names no member" : page.error;
   if (page.expiry) report.tls.expiries.push_back(*page.expiry);
+  if (!filter && !report.prefix_quotas.empty()) resolve_quota_names(endpoint, options, &report);
   return report;
 }
 

@@ -30,7 +30,8 @@ using MetricsFilter = std::function<std::string(std::string_view page)>;
 Report parse_metrics(std::string_view text);
 
 // [thread-safe] Fetches and reads them, with the TLS settings and the request timeout of `options`. After a
-// failure, the report has `metrics_error`, and may have the expiry of the server's certificate.
+// failure, the report has `metrics_error`, and may have the expiry of the server's certificate. Without a
+// filter, a quota is listed by its prefix if the user of `options` may see that, and else by its name.
 Report fetch_metrics(const std::string& endpoint, const client::Options& options,
                      const MetricsFilter& filter = {});
 // [thread-safe] The same page as it is. Empty after a failure, which `*error` describes.

@@ -7,6 +7,7 @@
 #include "server/state/txn.h"
 #include "telemetry/log.h"
 #include "telemetry/metrics.h"
+#include "telemetry/root_samples.h"
 
 namespace quorate::server {
 namespace {
@@ -42,6 +43,8 @@ double share_of(uint64_t used, const std::optional<uint64_t>& limit) {
 }  // namespace
 
 void PrefixQuotas::set_quotas(std::vector<PrefixQuota> quotas) {
+  for (size_t i = 0; i < quotas.size(); ++i)
+    if (quotas[i].name.empty()) quotas[i].name = std::to_string(i + 1);
   std::ranges::sort(quotas, {}, &PrefixQuota::prefix);
   const std::vector<State> before = std::exchange(states_, {});
   std::vector<std::string> prefixes;
@@ -141,23 +144,31 @@ void PrefixQuotas::describe(std::string_view prefix, wire::Arena& arena,
   }
 }
 
-void PrefixQuotas::write_metrics(telemetry::MetricsWriter* out) {
+void PrefixQuotas::write_metrics(bool hides_prefixes, telemetry::MetricsWriter* out) {
   if (!state_.has_store()) return;
+  const auto label = hides_prefixes ? &PrefixQuota::name : &PrefixQuota::prefix;
   for (size_t i = 0; i < states_.size(); ++i) {
     const PrefixQuota& quota = states_[i].quota;
     const mvcc::UsageSums& used = counters()[i].sums;
     out->gauge("quorate_prefix_quota_used_ratio",
                "The used share of a quota's size or keys, whichever is higher.",
                std::max(share_of(used.bytes(), quota.size), share_of(used.keys, quota.keys)),
-               {{"prefix", quota.prefix}, {"enforced", quota.enforce ? "true" : "false"}});
+               {{"prefix", quota.*label}, {"enforced", quota.enforce ? "true" : "false"}});
   }
   for (size_t i = 0; i < states_.size(); ++i) {
     out->gauge("quorate_prefix_size_bytes", "The size of a prefix that has a quota, with its history.",
-               counters()[i].sums.bytes(), {{"prefix", states_[i].quota.prefix}});
+               counters()[i].sums.bytes(), {{"prefix", states_[i].quota.*label}});
   }
   for (const State& state : states_) {
     out->counter("quorate_prefix_quota_exceeded_total", "Puts that a quota refused, or would have.",
-                 state.exceeded, {{"prefix", state.quota.prefix}});
+                 state.exceeded, {{"prefix", state.quota.*label}});
+  }
+}
+
+void PrefixQuotas::write_prefixes(telemetry::MetricsWriter* out) const {
+  for (const State& state : states_) {
+    out->gauge(telemetry::kQuotaPrefixMetric, "The prefix for which a quota's name stands.", 1,
+               {{"name", state.quota.name}, {"prefix", state.quota.prefix}});
   }
 }
 

@@ -42,7 +42,10 @@ class PrefixQuotas {
 
   // The quotas that overlap `prefix`. They refer to this object until the next set_quotas().
   void describe(std::string_view prefix, wire::Arena& arena, wire::Repeated<api::QuotaUsage>* out);
-  void write_metrics(telemetry::MetricsWriter* out);
+  // Metrics need no login, so where keys do, each quota's name takes the place of its prefix.
+  void write_metrics(bool hides_prefixes, telemetry::MetricsWriter* out);
+  // The prefix behind each name, for root.
+  void write_prefixes(telemetry::MetricsWriter* out) const;
 
  private:
   struct State {

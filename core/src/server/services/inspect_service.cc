@@ -108,8 +108,8 @@ void describe_to_peer(ServiceContext& context, const plugin::Buffer& message,
   api::MemberRequest request;
   if (const auto error = decode(message, arena, &request)) return respond(*error, {});
   // A member of an earlier release forwards this request for any user.
-  if (std::count(request.metrics.begin(), request.metrics.end(), telemetry::kCertificateUserMetric) != 0)
-    return respond(invalid("call that member itself for the names of users"), {});
+  if (std::any_of(request.metrics.begin(), request.metrics.end(), telemetry::is_root_sample))
+    return respond(invalid("call that member itself for the names of users and prefixes"), {});
   respond({}, describe_self(context, request));
 }
 
