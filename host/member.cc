@@ -19,6 +19,7 @@
 #include "host/watchdog/exit_permit.h"
 #include "host/watchdog/wal_watchdog.h"
 #include "quorate/offline.h"
+#include "telemetry/monitor.h"
 
 namespace quorate::host {
 
@@ -172,6 +173,7 @@ class Member {
   Status start_node() {
     NodeOptions options = config_.node;
     const DirectoryInfo directory = inspect_directory(machine().files, options);
+    is_restored_or_imported_ = directory.is_restored_or_imported;
     machine().files.pins().add(directory.member_directory);
     machine().files.pins().add(directory.wal_directory);
     wal_watchdog_.emplace(parts_.log,
@@ -186,7 +188,10 @@ class Member {
     events.on_serving = [this] {
       // A start sorts all keys and goes through the log: it frees more than a node that runs allocates again.
       return_memory();
-      net_->admit();
+      if (!lacks_logins()) return net_->admit();
+      say(LogLevel::kInfo,
+          "a variable asks for authentication, which is off here; clients wait until the "
+          "member has caught up");
     };
     events.on_ready = [this] { on_ready(); };
     events.on_fatal = [this](const std::string& why) { on_fatal(why); };
@@ -218,7 +223,21 @@ class Member {
     return nullptr;
   }
 
+  // Before the member is ready, its cluster may have enabled authentication without it.
+  bool lacks_logins() const {
+    const telemetry::NodeStatus status = node_->monitor().status();
+    // `quoratectl setup` gives the root password to members that are restored or imported, too.
+    return (status.has_late_root_password && !is_restored_or_imported_) ||
+           (!config_.asks_for_logins.empty() && !status.auth_enabled);
+  }
+
   void on_ready() {
+    if (lacks_logins()) {
+      fatal("cannot start", json_fields({{"error", missing_logins(config_)}}));
+      exit_code_ = 1;
+      return executor_->stop();
+    }
+    net_->admit();
     parts_.listeners->log_ready(parts_.log);
     if (!notify_systemd("READY=1"))
       say(LogLevel::kWarn, "failed to notify systemd of readiness; check NOTIFY_SOCKET");
@@ -321,6 +340,7 @@ class Member {
   std::mutex mutex_;  // of phase_, which the signals' thread reads
   Phase phase_ = Phase::kStarting;
   bool has_early_hangup_ = false;  // under mutex_
+  bool is_restored_or_imported_ = false;
   int exit_code_ = 0;
 };
 

@@ -30,6 +30,9 @@ Status prepare_new_member(Config* config, bool has_identity, LogSink* log) {
             "--standby-of: a new standby starts from a snapshot of its source; save one with `quoratectl "
             "snapshot save`, and give every member --restore-from with that file"};
   }
+  if (!has_identity && !config->node.join_existing && config->values.text("restore-from").empty()) {
+    if (Status s = check_new_cluster(*config); !s.ok()) return s;
+  }
   if (needs_discovery(*config)) {
     if (has_identity) return {};  // it has lost its log, and still knows the others
     if (Status s = discover_members(config, log); !s.ok()) return s;
@@ -158,11 +161,14 @@ FlagError choose_plugins(Config* config, LogSink* log, PluginsConfig* out) {
   if (const Status s = read_standby_flags(config); !s.ok()) return {1, s.text(), {}};
   add_tls_options(*config, out);
   add_jwt_options(*config, out);
+  const bool has_tls = std::ranges::any_of(config->listen_client, &Url::is_secure);
+  if (has_tls && requires_client_certificates(*out)) config->asks_for_logins.clear();
   return {};
 }
 
 Status prepare(Prepared* parts) {
   const Config& config = parts->config;
+  if (Status s = check_client_certificates(config, parts->plugin_config); !s.ok()) return s;
   if (Status s = check_folders(config); !s.ok()) return s;
   if (Status s = parts->limits_file.open(config.values.text("limits-file")); !s.ok()) return s;
   for (const auto step : {prepare_folders, load_plugins, plan_listeners, open_audit_log})

@@ -237,6 +237,26 @@ Status absolute(const std::string& path, std::string* out) {
   return {};
 }
 
+// What an environment file leaves in a value. A member would start empty in such a directory, beside its
+// data. A name that exists is taken as it is.
+Status check_new_path(const FlagValues& values, const char* flag, const std::string& path) {
+  std::filesystem::path walked;
+  for (const std::filesystem::path& part : std::filesystem::path(path)) {
+    walked /= part;
+    const std::string name = part.string();
+    const char* slip = name.find(" #") != std::string::npos || name.find("\t#") != std::string::npos
+                           ? "a comment"
+                       : name.starts_with('"') || name.starts_with('\'') ? "quotes"
+                       : path.ends_with(name) && name.ends_with('\r')    ? "a carriage return at its end"
+                       : path.ends_with(name) && name.ends_with(' ')     ? "a blank at its end"
+                                                                         : nullptr;
+    if (slip == nullptr || access(walked.c_str(), F_OK) == 0) continue;
+    return invalid(values.where(flag) + ": " + in_quotes(path) + " does not exist, and its name has " + slip +
+                   "; correct the file that sets it, or create the path if it is meant");
+  }
+  return {};
+}
+
 Status read_directories(Config* config) {
   const FlagValues& values = config->values;
   std::string data = values.text("data-dir");
@@ -250,6 +270,9 @@ Status read_directories(Config* config) {
     config->notices.push_back(
         {Notice::Level::kWarn, "'data-dir' was empty; using default", {{"data-dir", data}}});
   }
+  if (Status s = check_new_path(values, "data-dir", data); !s.ok()) return s;
+  for (const char* flag : {"wal-dir", "audit-log"})
+    if (Status s = check_new_path(values, flag, values.text(flag)); !s.ok()) return s;
   if (Status s = at(values, "data-dir", absolute(data, &config->node.data_directory)); !s.ok()) return s;
   const std::string& wal = values.text("wal-dir");
   if (wal.empty()) return {};
@@ -554,6 +577,8 @@ Status read_log(Config* config) {
   config->log.format = values.text("log-format") == "console" ? LogFormat::kConsole : LogFormat::kJson;
   if (!parse_level(values.text("log-level"), &config->log.level))
     return wrong(values, "log-level", "is not one of debug, info, warn, error, panic, fatal");
+  for (const std::string& output : values.list("log-outputs"))
+    if (Status s = check_new_path(values, "log-outputs", output); !s.ok()) return s;
   config->log.outputs = values.list("log-outputs");
   // A file may have an empty list; on the command line that is an output without a name.
   if (config->log.outputs.empty() && values.get("log-outputs").source == FlagSource::kFlag)

@@ -39,6 +39,11 @@ struct Config {
   bool check_only = false;    // --check-config
   bool will_serve = true;     // false: the flags only describe a stopped member
   std::string root_password;  // from ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE; never shown
+  // Why a new cluster must not get that password, which an existing one may have. Empty: it may.
+  std::string root_password_error;
+  // A variable that asks for logins, if there is no root password: "ALLOW_NONE_AUTHENTICATION=no".
+  std::string asks_for_logins;
+  bool asks_for_snapshot = false;  // ETCD_START_FROM_SNAPSHOT
   std::vector<Notice> notices;
   // Of the machine. read_config() asks the system for those that are not set.
   uint64_t memory_bytes = 0;           // physical memory, or the cgroup's limit

@@ -1,9 +1,11 @@
 #include "host/config/config_auth.h"
 
 #include <algorithm>
+#include <cctype>
 #include <filesystem>
 
 #include "host/config/config_file.h"
+#include "quorate/plugin/size.h"
 
 namespace quorate::host {
 namespace {
@@ -47,17 +49,21 @@ void note_adjusted(Config* config, const char* name, uint64_t used) {
        {{"flag", name}, {"value", config->values.text(name)}, {"used", std::to_string(used)}}});
 }
 
+// As the scripts of Bitnami's image read a boolean.
+bool is_yes(std::string value) {
+  std::ranges::transform(value, value.begin(), [](unsigned char c) { return std::tolower(c); });
+  const std::string_view word = plugin::trim_blanks(value);
+  return word == "yes" || word == "true" || word == "1";
+}
+
 // Settings by which somebody expects a closed cluster.
-void warn_of_missing_root_password(const Environment& environment, Config* config) {
+std::string find_demand_for_logins(const Environment& environment) {
   for (const auto& [name, value] : environment) {
-    const bool expects_login = name == "ALLOW_NONE_AUTHENTICATION"
-                                   ? value == "no" || value == "false"
-                                   : name.starts_with("QUORATE_ROOT_PASSWORD") && !value.empty();
-    if (!expects_login) continue;
-    config->notices.push_back({Notice::Level::kWarn,
-                               "this variable does not enable authentication; set ETCD_ROOT_PASSWORD",
-                               {{"environment-variable", name}}});
+    if (value.empty()) continue;
+    if (name == "ALLOW_NONE_AUTHENTICATION" && !is_yes(value)) return name + "=" + value;
+    if (name == "QUORATE_ROOT_PASSWORD" || name == "QUORATE_ROOT_PASSWORD_FILE") return name;
   }
+  return {};
 }
 
 }  // namespace
@@ -86,12 +92,13 @@ Status read_auth(Config* config) {
   return {};
 }
 
-Status read_root_password(const Environment& environment, Config* config) {
+Status read_bitnami_variables(const Environment& environment, Config* config) {
   constexpr char kPlain[] = "ETCD_ROOT_PASSWORD", kFile[] = "ETCD_ROOT_PASSWORD_FILE";
   std::string password, path;
   for (const auto& [name, value] : environment) {
     if (name == kPlain) password = value;
     if (name == kFile) path = value;
+    if (name == "ETCD_START_FROM_SNAPSHOT") config->asks_for_snapshot = is_yes(value);
   }
   const std::string where = path.empty() ? kPlain : kFile;
   if (!path.empty()) {
@@ -100,7 +107,7 @@ Status read_root_password(const Environment& environment, Config* config) {
   }
   password.erase(password.find_last_not_of("\r\n") + 1);
   if (password.empty() && path.empty()) {
-    warn_of_missing_root_password(environment, config);
+    config->asks_for_logins = find_demand_for_logins(environment);
     return {};
   }
   if (password.empty())
@@ -108,10 +115,33 @@ Status read_root_password(const Environment& environment, Config* config) {
   constexpr size_t kMaxBytes = 72;  // of bcrypt
   if (password.size() > kMaxBytes || password.find('\0') != std::string::npos)
     return {Code::kInvalid, where + ": the password must be UTF-8 text of at most 72 bytes"};
+  if (password.find_first_of("\r\n") != std::string::npos)
+    config->root_password_error = where + ": the password has more than one line; keep only the password";
+  else if (password.ends_with(' ') || password.ends_with('\t'))
+    config->root_password_error = where + ": the password ends in a blank; remove it";
   config->root_password = std::move(password);
   config->notices.push_back(
       {Notice::Level::kInfo, "recognized and used environment variable", {{"variable-name", where}}});
   return {};
+}
+
+Status check_new_cluster(const Config& config) {
+  if (config.asks_for_snapshot)
+    return {Code::kInvalid,
+            "ETCD_START_FROM_SNAPSHOT restores nothing, so this member would serve an empty store; name the "
+            "snapshot in QUORATE_RESTORE_FROM, or unset the variable"};
+  if (!config.root_password_error.empty()) return {Code::kInvalid, config.root_password_error};
+  return config.asks_for_logins.empty() ? Status() : Status(Code::kInvalid, missing_logins(config));
+}
+
+std::string missing_logins(const Config& config) {
+  const bool has_password = config.asks_for_logins.empty();
+  return (has_password
+              ? "ETCD_ROOT_PASSWORD (or ETCD_ROOT_PASSWORD_FILE) applies only to a cluster's first start"
+              : config.asks_for_logins + " does not enable authentication") +
+         ", so anyone would be served. For a new cluster, set ETCD_ROOT_PASSWORD on every member. For an "
+         "existing one, start without the variable, and run `quoratectl user add root` and `quoratectl auth "
+         "enable`. To serve anyone, unset the variable";
 }
 
 void add_jwt_options(const Config& config, PluginsConfig* plugins) {

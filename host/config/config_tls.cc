@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "host/config/flags_values.h"
+#include "quorate/plugin/options.h"
 
 namespace quorate::host {
 namespace {
@@ -56,6 +57,20 @@ void set_option(PluginChoice* choice, const std::string& name, const std::string
   choice->option_where.emplace_back(kFromFlags);
 }
 
+// From a flag or from plugins.toml.
+bool has_tls_option(const PluginsConfig& plugins, std::string_view name) {
+  for (const PluginChoice& choice : plugins.auth) {
+    for (const auto& [key, value] : choice.request.options) {
+      const plugin::Option option{{key.data(), key.size()}, {value.data(), value.size()}};
+      if (choice.request.name == "tls" && plugin::name_of(option) == name)
+        return !value.empty() && value != "false";
+    }
+  }
+  return false;
+}
+
+bool has_tls(const std::vector<Url>& urls) { return std::ranges::any_of(urls, &Url::is_secure); }
+
 }  // namespace
 
 void add_tls_options(const Config& config, PluginsConfig* plugins) {
@@ -84,6 +99,38 @@ void add_tls_options(const Config& config, PluginsConfig* plugins) {
         (values.number(years) != 0 || values.get(years).source != FlagSource::kFile))
       set_option(&choice, years, std::to_string(values.number(years)));
   }
+}
+
+bool requires_client_certificates(const PluginsConfig& plugins) {
+  return has_tls_option(plugins, "client-cert-auth") || has_tls_option(plugins, "trusted-ca-file");
+}
+
+plugin::Status check_client_certificates(const Config& config, const PluginsConfig& plugins) {
+  const auto refuse = [](const std::string& flag, const char* why) {
+    return plugin::Status(plugin::Code::kInvalid, "--" + flag + ": " + why + ", or remove the setting");
+  };
+  constexpr char kNoTls[] =
+      "no client URL has TLS, so clients without a certificate would be served; use https in "
+      "--listen-client-urls and --advertise-client-urls";
+  const bool has_auth = has_tls_option(plugins, "client-cert-auth");
+  const bool has_ca = has_tls_option(plugins, "trusted-ca-file");
+  if (!has_tls(config.listen_client) && !has_tls(config.listen_client_http)) {
+    if (has_auth) return refuse("client-cert-auth", kNoTls);
+    // The CA may be for the metrics. Or a template always names it, and sets --client-cert-auth=false.
+    if (has_ca && !has_tls(config.listen_metrics) && !config.values.get("client-cert-auth").given())
+      return refuse("trusted-ca-file", kNoTls);
+  }
+  if (has_auth && !has_ca)
+    return refuse("client-cert-auth",
+                  "a certificate from any CA of the system would be accepted; name your clients' CAs in "
+                  "--trusted-ca-file");
+  for (const char* flag : {"client-cert-allowed-cn", "client-cert-allowed-hostname"}) {
+    if (!has_ca && has_tls_option(plugins, flag))
+      return refuse(flag,
+                    "clients need no certificate, so it would keep nobody out; name their CAs in "
+                    "--trusted-ca-file");
+  }
+  return {};
 }
 
 void warn_of_plaintext_listeners(Config* config) {

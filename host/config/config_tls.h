@@ -10,6 +10,13 @@ namespace quorate::host {
 // with absolute paths. A flag replaces the same option of plugins.toml.
 void add_tls_options(const Config& config, PluginsConfig* plugins);
 
+// Whether auth-tls demands a certificate of each client that uses TLS. REQUIRES: add_tls_options() was
+// called.
+bool requires_client_certificates(const PluginsConfig& plugins);
+
+// invalid: options of auth-tls restrict the clients, and would admit others. REQUIRES: the same.
+plugin::Status check_client_certificates(const Config& config, const PluginsConfig& plugins);
+
 // Warns of each plaintext listener beside TLS flags, which do not protect it.
 void warn_of_plaintext_listeners(Config* config);
 

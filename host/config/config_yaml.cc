@@ -64,6 +64,13 @@ bool has_value(const YAML::Node& node) {
   return std::any_of(node.begin(), node.end(), [&](const auto& entry) { return is_set(entry.second); });
 }
 
+// Whether the section `ignored` sets a key that the one which replaces it does not name.
+bool drops_a_value(const YAML::Node& ignored, const YAML::Node& used) {
+  return ignored.IsMap() && std::any_of(ignored.begin(), ignored.end(), [&](const auto& entry) {
+           return has_value(entry.second) && !(used.IsMap() && used[entry.first.Scalar()].IsDefined());
+         });
+}
+
 // Where etcd takes an empty text for no value, as files from templates have it. For other keys it is a value,
 // and mostly a wrong one.
 bool is_unset_by_empty(const FlagRow& row) {
@@ -145,6 +152,9 @@ class Reader {
       const std::string key = lower_case(entry.key);
       Status status;
       if (const Entry* winner = last[key]; winner != &entry) {
+        if (!entry.is_merged && looks_like_security(key) && drops_a_value(entry.value, winner->value))
+          return invalid(entry.at + ": " + entry.key + ": is repeated at " + winner->at +
+                         ", so these security settings would be ignored; join the two sections");
         if (!entry.is_merged)
           notices_->push_back({Notice::Level::kWarn,
                                "key is repeated; this occurrence is ignored",

@@ -216,8 +216,9 @@ generated from `host/config/flags_table.cc`. Under systemd, set the variables in
   `QUORATE_`. Setting both a flag and its variable is an error. `ETCD_ROOT_PASSWORD` and
   `ETCD_ROOT_PASSWORD_FILE` have no flag; see [the root password](../start/containers.md#the-root-password).
 - **YAML** (`--config-file`): most keys are the flag's name, in any case. Merge keys (`<<`) work. A duration is
-  a text such as `5s`, or a number of nanoseconds. If a key is repeated, the last one wins, with a warning. An
-  unknown key is a warning; it stops the start only if it looks like a security setting and has a value.
+  a text such as `5s`, or a number of nanoseconds. If a key is repeated, the last one wins, with a warning,
+  unless that would drop a security setting. An unknown key is a warning; it stops the start only if it looks
+  like a security setting and has a value.
 )";
 
 }  // namespace

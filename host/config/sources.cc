@@ -1,5 +1,6 @@
 // Which source a setting comes from: the command line, the environment or --config-file.
 #include <algorithm>
+#include <filesystem>
 
 #include "host/config/config.h"
 #include "host/config/config_auth.h"
@@ -20,6 +21,57 @@ bool counts_beside_file(std::string_view flag) {
 size_t flag_of_variable(const std::string& name) {
   const auto row = std::ranges::find(kFlags, name, env_name);
   return row == kFlags.end() ? kNoFlag : static_cast<size_t>(row - kFlags.begin());
+}
+
+// A flag without which a port is less protected than its operator believes.
+bool is_protection(const FlagRow& row) {
+  const std::string_view name = row.name;
+  if (name == "cors" || name == "peer-skip-client-san-verification" || name == "self-signed-cert-validity")
+    return false;
+  return std::string_view(row.section) == "Security" || name == "client-cert-allowed-cn";
+}
+
+// Whether the member does what `text` asks of a flag. A default, which scripts spell out, asks for nothing.
+bool is_satisfied(const FlagValues& values, size_t flag, const std::string& text) {
+  const FlagRow& row = kFlags[flag];
+  if (text.empty() || text == row.default_text || text == "*") return true;
+  if (row.type == FlagType::kBool) return values.boolean(row.name) || !parse_bool(text).value_or(true);
+  if (std::error_code ignored; std::string_view(row.name).ends_with("-file"))
+    return text == values.text(row.name) || std::filesystem::equivalent(text, values.text(row.name), ignored);
+  FlagValues asked;
+  return asked.set(flag, text, FlagSource::kFlag, "").ok() && asked.list(row.name) == values.list(row.name);
+}
+
+Status check_ignored_protections(const CommandLine& line, const Environment& environment,
+                                 const Config& config) {
+  for (size_t i = 0; i < kFlags.size(); ++i) {
+    if (!is_protection(kFlags[i])) continue;
+    FlagValue asked = line.values.at(i);
+    for (const auto& [name, value] : environment)
+      if (!asked.given() && name == env_name(kFlags[i])) asked = {value, FlagSource::kEnvironment, name};
+    if (is_satisfied(config.values, i, asked.text)) continue;
+    return {plugin::Code::kInvalid, asked.where + " is a security setting that would be ignored beside " +
+                                        "--config-file; set " + yaml_key(kFlags[i]) +
+                                        " to the same value in " + config.config_file + ", or remove " +
+                                        asked.where};
+  }
+  return {};
+}
+
+// etcd's flags have variables that begin with ETCD_, and Quorate's own with QUORATE_.
+Status check_prefixes(const Environment& environment, const FlagValues& values) {
+  for (size_t i = 0; i < kFlags.size(); ++i) {
+    const std::string_view flag = kFlags[i].name;
+    if (values.at(i).given() || !(is_protection(kFlags[i]) || flag == "audit-log" || flag == "limits-file"))
+      continue;
+    const std::string right = env_name(kFlags[i]);
+    const std::string wrong =
+        (right.starts_with("ETCD_") ? "QUORATE" : "ETCD") + right.substr(right.find('_'));
+    for (const auto& [name, value] : environment)
+      if (name == wrong && !is_satisfied(values, i, value))
+        return {plugin::Code::kInvalid, std::string(wrong).append(" is not a setting; use ").append(right)};
+  }
+  return {};
 }
 
 // Without values, because one may be a password.
@@ -67,7 +119,7 @@ Status read_with_file(const CommandLine& line, const Environment& environment, C
        "variables will be ignored if provided",
        {{"path", config->config_file}}});
   warn_of_ignored(line, environment, config);
-  return {};
+  return config->will_serve ? check_ignored_protections(line, environment, *config) : Status();
 }
 
 }  // namespace
@@ -100,7 +152,8 @@ FlagError read_config(const std::vector<std::string>& arguments, const Environme
   config->plugins_file = config->values.text("plugins");
   config->check_only = config->values.boolean("check-config");
   if (status.ok()) status = build_config(config);
-  if (status.ok()) status = read_root_password(environment, config);
+  if (status.ok() && config->will_serve) status = check_prefixes(environment, config->values);
+  if (status.ok()) status = read_bitnami_variables(environment, config);
   return status.ok() ? FlagError() : FlagError{1, status.text(), {}};
 }
 

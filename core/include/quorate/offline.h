@@ -19,6 +19,7 @@ struct DirectoryInfo {
   bool is_initialized = false;  // there is a log, or etcd's data: a start ignores --initial-*
   bool has_own_files = false;   // any of a Quorate member
   bool has_etcd_database = false;
+  bool is_restored_or_imported = false;
   std::vector<std::string> engines;  // with a directory here; several after an interrupted migration
 
   bool has_identity = false;  // so it knows its cluster, even without a log

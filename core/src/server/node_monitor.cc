@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "server/root_setup.h"
 #include "server/rpc/service_context.h"
 #include "server/standby/standby.h"
 
@@ -23,6 +24,7 @@ telemetry::NodeStatus NodeMonitor::status() const {
   status.leader = parts_.status.is_joining() ? 0 : parts_.raft->leader().value;
   status.has_leader = status.leader != 0;
   status.auth_enabled = parts_.state.auth.enabled();
+  status.has_late_root_password = is_root_password_late(parts_.env, parts_.status, parts_.state);
   status.is_learner = parts_.state.is_learner();
   status.state_is_good = parts_.status.is_state_good();
   return status;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "quorate/plugin/base64.h"
+#include "server/disk/open_rules.h"
 #include "server/rpc/admin.h"
 #include "telemetry/log.h"
 #include "wire/codec.h"
@@ -48,6 +49,16 @@ plugin::Status load_root_setup(const MemberEnv& env, MemberStatus& status) {
 bool is_root_password_unused(const MemberEnv& env, const MemberStatus& status, const auth::AuthStore& auth) {
   return !env.options.root_password_hash.empty() && !status.is_root_setup_pending() && !auth.enabled() &&
          !status.is_auth_replay_pending();
+}
+
+bool is_root_password_late(const MemberEnv& env, const MemberStatus& status, const ReplicatedState& state) {
+  if (!is_root_password_unused(env, status, state.auth) || !status.is_state_good() ||
+      state.auth.revision() != 1 || state.standby.role != StandbyRole::kNone)
+    return false;
+  const Membership& members = state.membership;
+  // Only a founder's ID follows from its flags.
+  return (members.members().size() == 1 && members.removed().empty()) ||
+         founding_members(env.options).self == members.self;
 }
 
 void RootSetup::start() {

@@ -25,6 +25,9 @@ plugin::Status load_root_setup(const MemberEnv& env, MemberStatus& status);
 
 // The member was given a root password, and its cluster is open all the same.
 bool is_root_password_unused(const MemberEnv& env, const MemberStatus& status, const auth::AuthStore& auth);
+// And the member is a founder of that cluster, which has never had users and never was a standby. A member
+// that has joined is left out, because it cannot tell whether its cluster began with a restore.
+bool is_root_password_late(const MemberEnv& env, const MemberStatus& status, const ReplicatedState& state);
 
 class RootSetup {
  public:

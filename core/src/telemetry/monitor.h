@@ -31,6 +31,7 @@ struct NodeStatus {
   uint64_t leader = 0;                   // 0: none is known
   bool has_leader = false;
   bool auth_enabled = false;
+  bool has_late_root_password = false;  // see server::is_root_password_late()
   bool is_learner = false;
   bool state_is_good = true;  // false: clients are refused until the state is repaired
 };

@@ -61,11 +61,14 @@ TEST_F(ComposeFile, AnEmptyMountAboveBitnamisDirectoryGetsTheData) {
 }
 
 TEST_F(ComposeFile, AVariableThatOnlyLooksLikeAProtectionIsNamed) {
-  constexpr char kWarning[] = "does not enable authentication";
-  EXPECT_PRED2(has, read({{"ALLOW_NONE_AUTHENTICATION", "no"}}), kWarning);
-  EXPECT_PRED2(has, read({{"QUORATE_ROOT_PASSWORD", "secret"}}), kWarning);
-  EXPECT_FALSE(has(read({{"ALLOW_NONE_AUTHENTICATION", "yes"}}), kWarning));
-  EXPECT_FALSE(has(read({{"ALLOW_NONE_AUTHENTICATION", "no"}, {"ETCD_ROOT_PASSWORD", "secret"}}), kWarning));
+  const auto demand = [&](const Environment& environment) {
+    read(environment);
+    return config_.asks_for_logins;
+  };
+  EXPECT_EQ(demand({{"ALLOW_NONE_AUTHENTICATION", "no"}}), "ALLOW_NONE_AUTHENTICATION=no");
+  EXPECT_EQ(demand({{"QUORATE_ROOT_PASSWORD", "secret"}}), "QUORATE_ROOT_PASSWORD");
+  EXPECT_EQ(demand({{"ALLOW_NONE_AUTHENTICATION", "yes"}}), "");
+  EXPECT_EQ(demand({{"ALLOW_NONE_AUTHENTICATION", "no"}, {"ETCD_ROOT_PASSWORD", "secret"}}), "");
 }
 
 TEST_F(ComposeFile, AVolumeOfBitnamiDoesNotHideOtherData) {

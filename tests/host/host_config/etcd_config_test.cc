@@ -167,7 +167,7 @@ TEST(EtcdFlags, UnusualValuesAreAcceptedWithAWarning) {
       {"--feature-gates=AllBeta=false", "gate=AllBeta=false"},
       {"--feature-gates=StopGRPCServiceOnDefrag=true", "why=defragmentation does not change"},
       {"--feature-gates=SetMemberLocalAddr=true", "why=no URL of --initial-advertise-peer-urls has an IP"},
-      {"--name=a\r", "carriage return; save the file that sets it with Unix line ends flag=name"},
+      {"--initial-cluster-token=a\r", "with Unix line ends flag=initial-cluster-token"},
       {"--discovery-dial-timeout=9s", "flag=discovery-dial-timeout"},
       {"--test.coverprofile=x", "no longer supported"},
   };

@@ -242,7 +242,7 @@ void Upgrade::check_released_auth_plugins() const {
   EXPECT_EQ(server.stop(), 0) << server.log();
 
   // The current auth-jwt accepts the released one's token.
-  write_text(folder / "plugins.toml", "");
+  write_text(folder / "plugins.toml", "# the defaults\n");
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_EQ(delete_absent_key(token, server, "/app/"), "ok");
 }

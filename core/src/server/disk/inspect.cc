@@ -70,6 +70,8 @@ DirectoryInfo inspect_directory(FileSystem& files, const NodeOptions& options) {
   info.has_own_files =
       info.has_identity || server::has_own_data(files, top) || server::is_directory(files, top + "/wal");
   info.has_etcd_database = server::is_file(files, server::etcd_database(options));
+  info.is_restored_or_imported =
+      info.member_directory != top || server::is_file(files, directory.path(server::kRestoreNote));
   if (server::LogNote note; server::read_note(files, directory.path(server::kIdentity), &note).ok()) {
     info.last_data_directory = note.data_directory;
     info.last_wal_directory = note.log_directory;
