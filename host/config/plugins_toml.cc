@@ -348,10 +348,9 @@ Status find_plugins(const std::string& chosen, const std::string& data_directory
       return Status(status.code(), "--plugins: " + std::string(status.text()));
     // The defaults would drop its [[auth]] plugins in silence.
     if (status.ok() && text.empty())
-      return {Code::kInvalid,
-              place +
-                  ": is empty, as after a redirection or a failed copy; restore its contents, or "
-                  "add a comment line to use the defaults"};
+      return {Code::kInvalid, place +
+                                  ": is empty, as after a redirection or a failed copy; restore it from a "
+                                  "copy. For the defaults, add a comment line, or delete it"};
     if (status.ok()) status = parse_plugins(text, place, out);
     if (status.ok() && !shared.empty()) status = check_only_installed(*out, shared);
     if (!status.ok()) return status;

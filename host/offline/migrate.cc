@@ -126,13 +126,9 @@ bool take_engine(std::vector<std::string>* arguments, std::string* to) {
 int migrate_data(const Config& config, const PluginsConfig& plugins, const std::string& to, LogSink* log) {
   let_signals_end_us();
   if (is_standard_output(plugins.source)) {
-    log->write(
-        LogLevel::kFatal, kMigrateCaller,
-        "the output goes to the plugin configuration that migrate reads; no data was moved",
-        json_fields({{"plugins", plugins.source},
-                     {"action",
-                      "if the shell has emptied that file, restore it from a copy or from another member; "
-                      "if the member had no such file, delete it. Then send the output to another file"}}));
+    log->write(LogLevel::kFatal, kMigrateCaller,
+               "the output goes to the plugin configuration that migrate reads; no data was moved",
+               json_fields({{"plugins", plugins.source}, {"action", "send the output to another file"}}));
     return 1;
   }
   Plugins loaded(log);

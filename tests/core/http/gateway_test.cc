@@ -41,7 +41,7 @@ TEST(Router, ARouteSeesParametersAndHeaders) {
 }
 
 TEST(Router, CorsAllowsListedOriginsOnly) {
-  HttpRig rig(kHttp, {{"https://ui"}, {}});
+  HttpRig rig(kHttp, {{"https://ui"}, {"h"}});
   EXPECT_TRUE(
       has(rig.send(get("/echo", "Origin: https://ui\r\n")), "Access-Control-Allow-Origin: https://ui\r\n"));
   EXPECT_FALSE(has(rig.send(get("/echo", "Origin: https://other\r\n")), "Access-Control"));

@@ -43,10 +43,11 @@ class Node:
                 f"--initial-advertise-peer-urls={self.peer}", "--bcrypt-cost=4", *more]
 
     @contextlib.contextmanager
-    def launched(self, flags: list[str], variables: Variables = {}) -> Iterator[subprocess.Popen[bytes]]:
+    def launched(self, flags: list[str], variables: Variables = {},
+                 program: str = str(BIN / "quorate")) -> Iterator[subprocess.Popen[bytes]]:
         environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCD")}
         with self.log.open("wb") as log:
-            process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", BIN / "quorate", *flags], stdout=log,
+            process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", program, *flags], stdout=log,
                                        stderr=log, env={**environment, **variables}, cwd=self.folder, umask=0o022)
         try:
             yield process
@@ -291,6 +292,18 @@ class BitnamiVariables(Test):
             with new.serving(new.flags(f"--initial-cluster=b={restored.peer},c={new.peer}",
                                        "--initial-cluster-state=existing"), variables):
                 self.assertIn("authentication is off although", new.log.read_text())
+
+    def test_an_imported_member_starts(self) -> None:
+        node = self.node
+        flags = node.flags(f"--initial-cluster=a={node.peer}")
+        with node.launched(flags, program=os.environ.get("QUORATE_ETCD", "etcd")) as process:
+            self.assertEqual(node.outcome(process), READY)
+            wait_until(lambda: node.ctl("put k v") == "OK\n", "etcd")
+            process.terminate()
+            process.wait()
+        for _ in ("the import", "a restart"):
+            with node.serving(flags, PASSWORD):
+                self.assertEqual(json.loads(node.post("kv/range")[1])["count"], "1")
 
     def test_a_new_cluster(self) -> None:
         flags = self.node.flags()

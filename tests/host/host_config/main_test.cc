@@ -27,7 +27,10 @@ const std::string kNobody = "http://127.0.0.1:0";
 // The arguments of a node below `folder` that nobody else can get in the way of: memory engine, ports of its
 // own.
 std::vector<std::string> node(const TempDir& folder, std::vector<std::string> more = {}) {
-  std::string plugins = folder.write("plugins.toml", "[storage]\nplugin = 'storage-memory'\n");
+  const std::string plugins = folder / "plugins.toml";
+  // Once, because an earlier member may be reading it.
+  if (!std::filesystem::exists(plugins))
+    folder.write("plugins.toml", "[storage]\nplugin = 'storage-memory'\n");
   std::vector<std::string> all = {"--name=n1",
                                   "--data-dir=" + (folder / "data"),
                                   "--plugins=" + plugins,

@@ -111,17 +111,19 @@ TEST(MigrateCommand, PrintsTheRestOfTheFileUnchanged) {
 TEST(MigrateCommand, RefusesToWriteIntoTheFileThatItReads) {
   Node node;
   node.serve_once("rocksdb");
-  const auto migrate_into = [&](const std::string& file, const std::string& flag) {
+  const auto migrate_into = [&](const std::string& file, const std::string& flag, int mode = O_TRUNC) {
     NodeRun command({"migrate", "--to=lmdb", "--data-dir", node.data, flag}, {},
-                    [&] { dup2(open(file.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0600), STDOUT_FILENO); });
+                    [&] { dup2(open(file.c_str(), O_WRONLY | O_CREAT | mode, 0600), STDOUT_FILENO); });
     const int code = command.wait();
     return std::to_string(code) + " " + command.err();
   };
   const std::string chosen = node.plugins("rocksdb"), own = node.data + "/plugins.toml";
   std::filesystem::create_symlink(node.folder / "rocksdb.toml", node.folder / "link");
+  const std::string appended = migrate_into(node.folder / "link", chosen, O_APPEND);
+  EXPECT_TRUE(appended.starts_with("1 ") && contains(appended, "no data was moved")) << appended;
   for (const std::string& refusal :
        {migrate_into(node.folder / "link", chosen), migrate_into(own, "--log-level=error")}) {
-    EXPECT_TRUE(refusal.starts_with("1 ") && contains(refusal, "no data was moved")) << refusal;
+    EXPECT_TRUE(refusal.starts_with("1 ") && contains(refusal, "is empty")) << refusal;
     EXPECT_TRUE(contains(refusal, "restore it from a copy") && contains(refusal, "delete it")) << refusal;
   }
   node.serve_once("rocksdb");
