@@ -12,7 +12,9 @@ export async function withNginx(url: string, body: (url: string) => Promise<void
   writeFileSync(
     `${folder}/config`,
     `daemon off; master_process off; pid pid; events {} http { access_log off; ${paths.join(" ")} ` +
-      `server { listen 127.0.0.1:${port}; location / { proxy_pass ${origin}; } } }`,
+      `server { listen 127.0.0.1:${port}; location / { proxy_pass ${origin}; ` +
+      // Browsers send this header only to https and to loopback, so most proxies without TLS never get it.
+      `proxy_set_header Sec-Fetch-Site ""; } } }`,
   );
   const nginx = new Process(["/usr/sbin/nginx", "-e", "stderr", "-p", folder, "-c", "config"]);
   try {
