@@ -18,7 +18,7 @@ void add(const api::RangeRequest& r, Access* out) { out->keys.push_back({r.key, 
 
 void add(const api::MemberRequest& r, Access* out) {
   for (const std::string_view name : r.metrics)
-    if (name == telemetry::kCertificateUserMetric) out->level = Level::kRoot;
+    if (telemetry::is_root_sample(name)) out->level = Level::kRoot;
 }
 
 void add(const api::PutRequest& r, Access* out) {

@@ -457,7 +457,7 @@ TEST_F(TlsServer, AWrongConfigurationStopsTheStartBeforeAnyDataIsWritten) {
 
 TEST_F(TlsServer, APlaintextUrlBesideTlsFlagsIsWarnedOf) {
   make_certificates();
-  Server server(quorate(), {.flags = mutual()});
+  Server server(quorate(), {.flags = mutual() + Flags{"--client-cert-auth=false"}});
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_EQ(count_of(server.log(), "the TLS flags do not apply to this URL"), 2u);
   EXPECT_EQ(put(server.connect(), "k"), "");
