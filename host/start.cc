@@ -87,7 +87,8 @@ Status open_audit_log(Prepared* parts) {
 }
 
 // In place of Node::start(). Sets *verdict to what a success means.
-Status predict(const NodeOptions& node, LogSink* log, std::string* verdict) {
+Status predict(const Config& config, LogSink* log, std::string* verdict) {
+  const NodeOptions& node = config.node;
   FileSystem& files = machine().files;
   *verdict = "The configuration is valid, and the member can start.";
   if (needs_import(files, node)) return {};  // the dry run has read etcd's files
@@ -95,7 +96,12 @@ Status predict(const NodeOptions& node, LogSink* log, std::string* verdict) {
   const bool is_running = std::ranges::any_of(directory.lock_files, is_locked);
   if (is_running)
     *verdict = "The configuration is valid. A member is running on this data, so its log was not read.";
-  return predict_start({nullptr, &files, &machine().random, log->named("core").get()}, node, is_running);
+  const plugin::Ref<plugin::Log> core_log = log->named("core");
+  const Runtime runtime{nullptr, &files, &machine().random, core_log.get()};
+  if (Status s = predict_start(runtime, node, is_running); !s.ok()) return s;
+  const bool needs_logins = !config.root_password.empty() || !config.asks_for_logins.empty();
+  if (!needs_logins || is_running || !has_never_had_users(runtime, node)) return {};
+  return {plugin::Code::kInvalid, missing_logins(config)};
 }
 
 bool serves_clients(const PluginsConfig& plugins, std::string_view transport) {
@@ -181,7 +187,7 @@ int check_config(Config& config, const PluginsConfig& plugins, LogSink* log) {
   Prepared parts{config, plugins, log};
   std::string verdict;
   Status status = prepare(&parts);
-  if (status.ok()) status = predict(config.node, log, &verdict);
+  if (status.ok()) status = predict(config, log, &verdict);
   if (!status.ok()) {
     log->write(LogLevel::kFatal, kMainCaller, "invalid configuration", error_fields(config, status.text()));
     return 1;

@@ -35,6 +35,10 @@ DirectoryInfo inspect_directory(FileSystem& files, const NodeOptions& options);
 // open the engine, and reads the log only if no member `is_running` on it.
 plugin::Status predict_start(const Runtime& runtime, const NodeOptions& options, bool is_running);
 
+// Whether the log of a stopped member proves that its cluster was founded empty, and has never had users.
+// Only a sole member's log can, while it still has every entry. Takes no lock, and writes nothing.
+bool has_never_had_users(const Runtime& runtime, const NodeOptions& options);
+
 struct PathToCopy {
   std::string from, to;  // a file or a directory
 };

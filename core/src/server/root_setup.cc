@@ -11,8 +11,6 @@
 namespace quorate::server {
 namespace {
 
-constexpr char kRootSetupFile[] = "root-setup";
-
 template <typename Request>
 std::string encode_change(auth::Change change, const Request& request) {
   return static_cast<char>(change) + wire::encode_to_string(request);

@@ -257,13 +257,15 @@ class BitnamiVariables(Test):
         node = self.node
         with node.serving(node.flags()):
             node.post("kv/put")
-        self.refuses_at_start("applies only to a cluster's first start", node.flags(), PASSWORD)
-        self.refuses_at_start("does not enable authentication", node.flags(), NO_ANONYMOUS)
+        self.refuses("applies only to a cluster's first start", node.flags(), PASSWORD)
+        self.refuses("does not enable authentication", node.flags(), NO_ANONYMOUS)
         with node.serving(node.flags()):
             for line in ("user add root:secret", "auth enable"):
                 node.ctl(line)
         with node.serving(node.flags(), NO_ANONYMOUS):
             self.assertIn("Disabled", node.ctl("--user=root:secret auth disable"))
+        self.refuses_at_start("does not enable authentication", node.flags(), NO_ANONYMOUS)
+        self.passes_check(node.flags(), PASSWORD)
         with node.serving(node.flags(), PASSWORD):
             self.assertEqual(json.loads(node.post("kv/range")[1])["count"], "1")
 
@@ -287,6 +289,7 @@ class BitnamiVariables(Test):
         restored, new = Node(self.folder, "b"), Node(self.folder, "c")
         with restored.serving(restored.flags("--restore-from=s.db"), variables):
             pass
+        self.passes_check(restored.flags(), variables)
         with restored.serving(restored.flags(), variables):
             self.assertIn("added", restored.ctl(f"member add c --learner --peer-urls={new.peer}"))
             with new.serving(new.flags(f"--initial-cluster=b={restored.peer},c={new.peer}",

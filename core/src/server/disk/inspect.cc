@@ -6,6 +6,7 @@
 #include "server/disk/member_check.h"
 #include "server/disk/open_rules.h"
 #include "server/disk/origin.h"
+#include "server/state/entry.h"
 #include "telemetry/log.h"
 
 namespace quorate {
@@ -95,6 +96,22 @@ plugin::Status predict_start(const Runtime& runtime, const NodeOptions& options,
   if (status.ok() && !repair.why.empty())
     log_warn(runtime.log, repair.why + "; a start would rebuild this member, which needs the other members");
   return status.code() == Code::kNotFound ? plugin::Status() : status;
+}
+
+bool has_never_had_users(const Runtime& runtime, const NodeOptions& options) {
+  server::DataDir directory;
+  directory.locate(*runtime.files, options.data_directory, options.wal_directory);
+  if (server::is_file(*runtime.files, directory.path(server::kRootSetupFile))) return false;
+  wal::Recovered log;
+  // Only a founder's base is of term 1.
+  if (!server::read_log_unlocked(runtime, directory, &log).ok() || log.base.term != Term(1) ||
+      log.start.index > log.base.index || server::membership_in(log).members().size() != 1)
+    return false;
+  return std::ranges::none_of(log.entries, [](const raft::Entry& entry) {
+    if (entry.type != raft::EntryType::kNormal) return false;
+    const std::optional<server::EntryView> view = server::decode_entry(entry.data);
+    return view && view->kind == server::EntryKind::kAuthChange;
+  });
 }
 
 plugin::Status list_paths_to_copy(FileSystem& files, const DirectoryInfo& member, const DirectoryInfo& copy,

@@ -15,6 +15,9 @@
 
 namespace quorate::server {
 
+// In the member's directory, until a new cluster has its user root.
+inline constexpr char kRootSetupFile[] = "root-setup";
+
 // The latest member list that the log holds.
 const std::string& members_in(const wal::Recovered& log);
 // Empty if that list is malformed.
