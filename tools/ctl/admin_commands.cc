@@ -293,11 +293,10 @@ int alarm_disarm(const Arguments& arguments) {
   }
   context.printer().alarms(disarmed);
   if (fences.empty()) return 0;
-  throw Failure(kError,
-                "the alarm CORRUPT stays for " + join(fences, " and ") +
-                    ", which is no member: a standby has fenced this cluster, and may be the primary "
-                    "now. If no standby has taken over, or the alarm is that of a removed member, add "
-                    "--fence");
+  throw Failure(
+      kError, "the alarm CORRUPT stays for " + join(fences, " and ") +
+                  ". No member has such an ID, so a standby has fenced this cluster, and may be the primary "
+                  "now. If no standby has taken over, or the alarm is that of a removed member, add --fence");
 }
 
 int defrag(const Arguments& arguments) {

@@ -3,6 +3,7 @@
 #include <future>
 #include <thread>
 
+#include "api/ids.h"
 #include "tools/ctl/status/read.h"
 #include "tools/ctl/status/response.h"
 
@@ -24,6 +25,8 @@ std::string examine_member(const Context& member, const client::CallOptions& opt
   if (!report->has_leader) return "it has no leader";
   if (!report->errors.empty()) return status::printable(report->errors[0]);
   if (report->alarms.contains({report->id, "CORRUPT"})) return "it has the alarm CORRUPT";
+  // It refuses the read, but may have writes that a forced promotion has left behind.
+  if (report->alarms.contains({api::kSealId, "CORRUPT"})) return {};
   result = status::try_read([&](const char* path, const Message& request, Message& reply) {
     return member.connection()->call(path, request, reply, options);
   });

@@ -46,14 +46,20 @@ function* checkSplit(cluster: Cluster): Generator<Finding> {
   }
 }
 
+// Members publish their names after the first election.
+function isFounding(cluster: Cluster): boolean {
+  return cluster.members.every(({ name, clientUrls }) => !name && clientUrls.length === 0);
+}
+
 function* checkQuorum(cluster: Cluster): Generator<Finding> {
   const voters = cluster.members.filter((member) => !member.isLearner);
   const up = voters.filter(({ state }) => state === "up" || state === "older release").length;
   const quorum = Math.floor(voters.length / 2) + 1;
   const count = `${up} of ${voters.length} voting members respond, and a quorum is ${quorum}.`;
   if (isLeaderless(cluster)) {
-    const advice =
-      up < quorum
+    const advice = isFounding(cluster)
+      ? "It is empty, and waits for all of its founders. If it has had data, see docs/operate/recovery.md."
+      : up < quorum
         ? "Start the others. If a majority is lost for good, see docs/operate/recovery.md."
         : "If this lasts, check the network between them.";
     yield error("no-leader", "The cluster has no leader and accepts no writes.", `${count} ${advice}`);
@@ -114,12 +120,14 @@ function* checkAlarms(cluster: Cluster): Generator<Finding> {
   }
 }
 
-function explainAbsence(member: Member): Finding {
+function explainAbsence(cluster: Cluster, member: Member): Finding {
   const label = labelOf(member);
   if (member.state === "unreachable")
     return error("unreachable", `${label} is unreachable.`, member.error && `Cause: ${member.error}.`);
   if (member.state === "older release")
     return warning("versions", `${label} runs an older release.`, "Finish the upgrade.");
+  if (isFounding(cluster))
+    return error("not-started", `The founder ${label} was not reached.`, "Start it, or check its peer URL.");
   const remove = `quoratectl member remove ${formatId(member.id)}`;
   const advice = `Start it, or run “${remove}”. If it is running, its log says why it has no data yet.`;
   const problem = `The member ${label} was added but has not started.`;
@@ -322,7 +330,7 @@ export function findProblems(cluster: Cluster, now: number): Finding[] {
   const findings = [...checkSplit(cluster), ...checkQuorum(cluster), ...checkAlarms(cluster), ...checkPlugins(cluster)];
   for (const member of cluster.members) {
     const { id, report } = member;
-    const own = report ? [...checkMember(cluster, member, report)] : [explainAbsence(member)];
+    const own = report ? [...checkMember(cluster, member, report)] : [explainAbsence(cluster, member)];
     own.push(...checkCopies(cluster, member));
     findings.push(...own.map((finding) => ({ ...finding, member: id })));
     if (report && id === cluster.leader) {

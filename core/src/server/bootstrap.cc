@@ -294,8 +294,9 @@ Status Bootstrap::force_new_cluster(wal::Recovered* log) {
   if (Status s = OpenRules::check_force(*log, membership); !s.ok()) return s;
   if (env_.options.force_bump > static_cast<uint64_t>(mvcc::State::kMaxRevision / 4))
     return Status(Code::kInvalid, "--bump-revision is too large; the default is 1000000000");
-  if (!state_.standby.is_standby() && peers_may_be_majority(*log, membership_in(*log)))
-    result_.bump = env_.options.force_bump;
+  const bool may_lack_revisions =
+      !state_.standby.is_standby() && peers_may_be_majority(*log, membership_in(*log));
+  if (may_lack_revisions) result_.bump = env_.options.force_bump;
   remember_force(*log);
   MemberInfo self = *membership.find(membership.self);
   for (const auto& [id, info] : membership.members()) {
@@ -314,11 +315,14 @@ Status Bootstrap::force_new_cluster(wal::Recovered* log) {
   log_warn(env_.runtime.log,
            "--force-new-cluster: continuing as a single-member cluster; all other members are removed "
            "permanently");
-  if (result_.bump != 0 && !result_.dropped_members.members().empty())
-    log_warn(env_.runtime.log,
-             "the removed members may have given out later revisions, so the revision is raised and the "
-             "history is compacted. --bump-revision=0 would have kept both",
-             {{"bump-revision", result_.bump}});
+  if (!may_lack_revisions || result_.dropped_members.members().empty()) return {};
+  log_warn(env_.runtime.log,
+           result_.bump != 0
+               ? "the removed members may have given out later revisions, so the revision is raised and the "
+                 "history is compacted. --bump-revision=0 would have kept both"
+               : "the removed members may have given out later revisions. With --bump-revision=0 those are "
+                 "used again, so restart all clients that watch or cache",
+           {{"bump-revision", result_.bump}});
   return {};
 }
 

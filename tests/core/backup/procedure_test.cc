@@ -428,6 +428,9 @@ TEST_F(Backup, AFailedStartLeavesEtcdsFilesAndEtcdNeverErasesOurLog) {
   program_ = quorate();
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_EQ(ctl(server, {"get", "k"}), "k\nours\n");
+  EXPECT_EQ(server.stop(), 0);
+  fs::remove_all(server.data_dir() + "/member");
+  expect_refusal(server, {"the log of an imported member"});
 }
 
 TEST_F(Backup, EmptyFoundersGetTheDataOfOneThatEtcdutlHasRestored) {

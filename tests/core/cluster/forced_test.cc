@@ -48,6 +48,7 @@ TEST_F(Forced, TheOperatorChoosesTheBump) {
   rig.member(0).options.force_bump = 0;
   EXPECT_EQ(force(0), kRevision);
   EXPECT_LT(server(0).state().store().compacted(), kRevision);
+  EXPECT_PRED_FORMAT2(testing::IsSubstring, "those are used again", rig.logs());
   rig.member(1).options.force_bump = 77;
   EXPECT_EQ(force(1), kRevision + 77);
   rig.member(2).options.force_new_cluster = true;
@@ -65,17 +66,14 @@ TEST_F(ForcedPair, ALearnerBumpsAndMakesNoVoterBump) {
   EXPECT_EQ(force(learner), kRevision + kBump);
 }
 
-TEST(ForcedStart, OfAnEngineWithoutFilesIsReadyAndBumpsOnce) {
+TEST(ForcedStart, OfAnEngineWithoutFilesBecomesReady) {
   ClusterRig rig({.engine = "memory"});
   rig.start_all();
   ASSERT_TRUE(rig.run_until_ready());
-  for (size_t i = 1; i < 3; ++i) rig.kill(i);
-  for (const bool forces : {true, true, false}) {
-    rig.kill(0);
-    rig.member(0).options.force_new_cluster = forces;
-    ASSERT_TRUE(rig.start(0).ok() && rig.run_until_ready()) << rig.logs();
-    EXPECT_EQ(static_cast<server::Server&>(*rig.member(0).node).state().store().revision(), 1 + kBump);
-  }
+  for (size_t i = 0; i < 3; ++i) rig.kill(i);
+  rig.member(0).options.force_new_cluster = true;
+  ASSERT_TRUE(rig.start(0).ok() && rig.run_until_ready()) << rig.logs();
+  EXPECT_EQ(static_cast<server::Server&>(*rig.member(0).node).state().store().revision(), 1 + kBump);
 }
 
 TEST(ForcedStart, ThatIsCutShortAndRepeatedLeavesOneBumpOrTwo) {

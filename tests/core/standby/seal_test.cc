@@ -24,7 +24,7 @@ class Seal : public Standby {
       ask<api::RangeStreamResponse>(i, MethodId::kKVRangeStream, range);
       EXPECT_TRUE(has(error, "is sealed"));
       EXPECT_EQ(renew(i, lease), 0);
-      EXPECT_TRUE(has(error, "is sealed"));
+      EXPECT_TRUE(has(error, "use the new primary (FailedPrecondition)"));
       EXPECT_EQ(put(i, "k0"), 0);
     }
   }

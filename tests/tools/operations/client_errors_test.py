@@ -132,6 +132,14 @@ class Errors(TlsTest):
         self.tells("The cluster has no leader", f"status {BRIEF}")
         self.meets("etcdserver: request timed out", "put a b --command-timeout=30s")
 
+    def test_status_says_that_a_new_cluster_waits_for_its_founders(self):
+        m0, m1, _ = self.plan(3)
+        for member in (m0, m1):
+            member.start()
+        status = [f"{BUILD}/bin/quoratectl", "status", *BRIEF.split()]
+        self.repeat_until("waits for all of its founders", status)
+        self.assertNotIn("member remove", self.ctl(f"status {BRIEF}", code=1))
+
     @covers("Learners and changes of members")
     def test_members(self):
         self.start_plain(1)
@@ -197,6 +205,7 @@ class Errors(TlsTest):
         self.repeat_until("memberID:77", [ETCDCTL, "alarm", "disarm"])
         self.meets("etcdserver: this cluster is sealed, because its standby has replaced it", f"{BRIEF} get k")
         self.tells("A standby has replaced and sealed this cluster")
+        self.assertIn("Snapshot saved", self.ctl(f"--endpoints={url},{url}/ snapshot save sealed.db"))
         self.ctl("alarm disarm --fence")
         self.ctl("put k v")
 

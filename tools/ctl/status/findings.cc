@@ -109,6 +109,13 @@ class Inspection {
     }
   }
 
+  // Members publish their names after the first election.
+  bool is_founding() const {
+    return std::ranges::all_of(cluster_.members, [](const Member& member) {
+      return member.name.empty() && member.client_urls.empty();
+    });
+  }
+
   void check_quorum() {
     size_t voters = 0, responding = 0;
     for (const Member& member : cluster_.members) {
@@ -124,7 +131,9 @@ class Inspection {
       is_leaderless_ = true;
       error("no-leader", 0,
             "The cluster has no leader and accepts no writes. " + count +
-                (responding < quorum
+                (is_founding() ? "It is empty, and waits for all of its founders. If it has had data, see "
+                                 "docs/operate/recovery.md."
+                 : responding < quorum
                      ? "Start the others. If a majority is lost for good, see docs/operate/recovery.md."
                      : "If this lasts, check the network between them."));
     } else if (responding < quorum && std::ranges::any_of(cluster_.members, [](const Member& member) {
@@ -188,6 +197,10 @@ class Inspection {
     if (member.has_started())
       return error("unreachable", member.id,
                    label_of(member) + " is unreachable: " + printable(member.error) + ".");
+    if (is_founding())
+      return error("not-started", member.id,
+                   "The founder " + printable(join(member.peer_urls, ",")) +
+                       " was not reached. Start it, or check that peer URL.");
     findings_.push_back({!member.is_learner, "not-started", member.id,
                          "The member " + hex(member.id) + " (" + printable(join(member.peer_urls, ",")) +
                              ") was added but has not started" +

@@ -84,11 +84,11 @@ Status check_own_log(FileSystem& files, const std::string& member_directory, con
   LogNote kept;
   const Status read = read_note(files, path, &kept);
   if (!read.ok() && was_restored_with_other_log(files, member_directory, log.node_id))
-    return Status(Code::kIncompatible,
-                  "the write-ahead log in " + wal_directory + " is not the one that the restore of " +
-                      member_directory +
-                      " made: start with the --wal-dir that the restore had, or move this log away and "
-                      "restore again with this --wal-dir");
+    return Status(Code::kIncompatible, "the write-ahead log in " + wal_directory +
+                                           " is not the one that the restore of " + member_directory +
+                                           " made: start with the --wal-dir that the restore had, or move "
+                                           "this log and that directory away, and "
+                                           "restore again with this --wal-dir");
   if (!read.ok() || kept.metadata.node_id == log.node_id) return {};
   return Status(Code::kIncompatible,
                 "the write-ahead log in " + wal_directory + " belongs to another member than " + path +

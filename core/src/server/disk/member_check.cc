@@ -52,7 +52,7 @@ Status check_log_has_member(FileSystem& files, const DataDir& directory, const w
               api::to_hex(log.metadata.member.value) + ", and " + member +
               " has none of its data. Check --data-dir, and that its disk is mounted. A new member needs an "
               "empty --wal-dir. If this is that member and its data is lost, create the empty directory " +
-              directory.path(log.base.directory) + " to rebuild it"};
+              directory.path(log.base.directory) + ", owned by the member's user, to rebuild it"};
 }
 
 Status judge_log(const Status& read, FileSystem& files, const DataDir& directory, const wal::Recovered& log) {

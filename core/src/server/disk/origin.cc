@@ -198,7 +198,7 @@ Status mark_imported(FileSystem& files, Log* log, const NodeOptions& node) {
   if (status.ok()) status = backup::lock_etcd_log(files, directory, &lock);
   if (status.ok()) status = retire_database(files, node, &has_moved);
   if (status.ok()) status = retire_log(files, node, &has_moved);
-  if (!has_moved) return status;
+  if (!has_moved || !is_file(files, database + kRetiredSuffix)) return status;  // there is no way back
   log_warn(
       log,
       "moved etcd's files aside, so that etcd cannot start on them and no job copies them as a backup. "
@@ -211,6 +211,18 @@ Status mark_imported(FileSystem& files, Log* log, const NodeOptions& node) {
   return status;
 }
 
+// The log of an imported member is in a folder of its own, where a new member would not look.
+Status check_no_imported_log(FileSystem& files, const NodeOptions& node) {
+  const std::string log = node.wal_directory + "/" + DataDir::kImported;
+  if (node.wal_directory.empty() || has_own_data(files, member_directory(node)) ||
+      !has_name(files, log, [](const auto& name) { return name.ends_with(".wal"); }))
+    return {};
+  return {Code::kIncompatible,
+          "--wal-dir holds the log of an imported member in " + log + ", and " + member_directory(node) +
+              " has none of its data. Check --data-dir, and that its disk is mounted. A new member needs an "
+              "empty --wal-dir"};
+}
+
 Status check_directory(FileSystem& files, const NodeOptions& node) {
   const std::string staging = member_directory(node) + NewMember::kStagingSuffix;
   if (is_directory(files, staging)) {
@@ -218,7 +230,8 @@ Status check_directory(FileSystem& files, const NodeOptions& node) {
                                 " did not finish; repeat it with --restore-from, or delete " + staging};
   }
   if (Status s = check_single_member(files, node); !s.ok()) return s;
-  if (!is_file(files, etcd_database(node)) || needs_import(files, node)) return {};
+  if (needs_import(files, node)) return {};
+  if (!is_file(files, etcd_database(node))) return check_no_imported_log(files, node);
   plugin::Ref<File> lock;
   if (Status s = backup::lock_etcd_log(files, etcd_log_directory(node), &lock); !s.ok())
     return {s.code(), node.data_directory + ": " + s.text()};

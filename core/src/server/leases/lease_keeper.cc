@@ -100,8 +100,9 @@ void LeaseKeeper::confirm_renewal(const AskCall& call, ReadBarriers::Done done) 
 }
 
 void LeaseKeeper::renew(lease::LeaseId id, LeaderClient::Done done) {
-  // The new primary may have revoked the lease.
-  if (parts_.alarms.is_sealed()) return done(LeaderAnswer::failed(cluster_is_sealed()));
+  // The new primary may have revoked the lease. Go's KeepAliveOnce would repeat Unavailable without a pause.
+  if (parts_.alarms.is_sealed())
+    return done(LeaderAnswer::failed({api::GrpcCode::kFailedPrecondition, cluster_is_sealed().text}));
   const LeaderAnswer renewed{.number = parts_.lessor.renew(id, now_ns()), .index = applied()};
   if (renewed.number <= 0) return done(renewed);
   ++parts_.metrics.renewed_leases;

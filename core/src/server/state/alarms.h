@@ -43,7 +43,7 @@ class Alarms {
 
 inline constexpr Alarms::Alarm Alarms::kSeal{api::kSealId, api::AlarmType::kCorrupt};
 
-// The error for linearizable reads of keys and for renewals. Clients retry it at their other endpoints.
+// The error for linearizable reads of keys. Clients retry it at their other endpoints.
 inline api::RpcError cluster_is_sealed() {
   return {api::GrpcCode::kUnavailable,
           "etcdserver: this cluster is sealed, because its standby has replaced it; use the new primary"};
