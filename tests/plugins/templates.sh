@@ -143,7 +143,7 @@ serve_authorizer() {
 member() { # NUMBER
   "$prefix/bin/quorate" --plugins plugins.toml --name "m$1" --listen-client-urls "unix://client:$1" \
     --advertise-client-urls "unix://client:$1" --listen-peer-urls "unix://peer:$1" \
-    --initial-advertise-peer-urls "unix://peer:$1" \
+    --initial-advertise-peer-urls "unix://peer:$1" --found-with-majority \
     --initial-cluster m0=unix://peer:0,m1=unix://peer:1,m2=unix://peer:2 2>>log &
   members+=($!)
 }

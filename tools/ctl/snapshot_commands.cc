@@ -253,7 +253,7 @@ int snapshot_restore(const Arguments& arguments) {
   bar.reset();
   require_ok(status);
   print_error("Snapshot restored to " + directory + "\n");
-  if (restored.bump != 0) print_error("Note: " + host::describe_bump(restored) + "\n");
+  if (!options.bump_revision) print_error("Note: " + host::describe_bump(restored) + "\n");
   return 0;
 }
 

@@ -199,6 +199,7 @@ TEST_F(LeaseCheckpoints, WaitUntilEveryMemberIsUpgraded) {
     ASSERT_TRUE(rig.start(2).ok());
     server(2).env().newest_protocol = peer::kV2ApiVersion;
   };
+  for (const size_t i : {0, 1}) rig.member(i).options.found_with_majority = true;
   ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok());
   leader();
   start_as_older_release();

@@ -250,8 +250,8 @@ TEST_F(WithNameServer, PeerCertificatesOfAPublicCaMustBeValidForTheDomain) {
   isolated([&] {
     const NameServer dns({{kSecure, 2380}});
     const auto first_logs = [&](const std::string& text, Words flags = {}) {
-      flags.insert(flags.end(),
-                   {"--peer-cert-file=" + folder / "peer.crt", "--peer-key-file=" + folder / "peer.key"});
+      flags.insert(flags.end(), {"--peer-cert-file=" + folder / "peer.crt",
+                                 "--peer-key-file=" + folder / "peer.key", "--found-with-majority"});
       const auto first = member(0, "https", flags), second = member(1, "https", flags);
       return first->wait_for(text) ? testing::AssertionSuccess()
                                    : testing::AssertionFailure() << first->err();
