@@ -64,10 +64,11 @@ bool has_value(const YAML::Node& node) {
   return std::any_of(node.begin(), node.end(), [&](const auto& entry) { return is_set(entry.second); });
 }
 
-// Whether the section `ignored` sets a key that the one which replaces it does not name.
+// Whether the section `ignored` sets a key that the one which replaces it does not.
 bool drops_a_value(const YAML::Node& ignored, const YAML::Node& used) {
   return ignored.IsMap() && std::any_of(ignored.begin(), ignored.end(), [&](const auto& entry) {
-           return has_value(entry.second) && !(used.IsMap() && used[entry.first.Scalar()].IsDefined());
+           const std::string& key = entry.first.Scalar();
+           return has_value(entry.second) && !(used.IsMap() && used[key].IsDefined() && has_value(used[key]));
          });
 }
 

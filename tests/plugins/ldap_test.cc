@@ -595,6 +595,13 @@ TEST(LdapMember, AWatchEndsWithTheTokenOfItsLogin) {
   }
 }
 
+TEST(LdapMember, AV2WatchEndsEmptyWithItsLoginAndIsNotAborted) {
+  const Slapd slapd;
+  AuthMember member(toml_of(by_dn(slapd)), {"--auth-token-ttl=4", "--enable-v2"});
+  member.start();
+  EXPECT_EQ(member.watch_v2_key("ann:pw-ann"), "200 0");
+}
+
 TEST(LdapMember, TheLoginOidcNeverReachesTheDirectoryInEitherOrder) {
   const Slapd slapd;
   const SigningKey key("one");

@@ -29,9 +29,9 @@ bool is_same_origin(std::string_view origin, std::string_view authority) {
 
 // Behind a reverse proxy, the Host is not the one that the browser asked for. No page can set the first
 // header, which browsers send only to https and localhost. A page of another origin cannot set the second,
-// because no response to OPTIONS allows it.
+// because no response to OPTIONS allows it. Android's WebView sends that one with its app's name.
 bool is_marked_same_origin(const Request& request) {
-  return request.header("sec-fetch-site") == "same-origin" || !request.header("x-requested-with").empty();
+  return request.header("sec-fetch-site") == "same-origin" || request.header("x-requested-with") == "console";
 }
 
 bool is_loopback_address(std::string_view address) {
@@ -110,7 +110,9 @@ bool Router::admit(Request* request, plugin::HttpWriter* writer) const {
   const bool allows_any = contains(access_.cors_origins, "*");
   const bool is_listed = origin != "*" && contains(access_.cors_origins, origin);
   if (!origin.empty() && !allows_any && !is_listed && may_be_rebound(*request)) {
-    send_text(writer, {}, 403, unknown_host(host_name(authority)));
+    send_text(writer, {}, 403,
+              "this page reaches a loopback port by a host name, as in DNS rebinding; add the page's origin "
+              "to --cors");
     return false;
   }
   const bool is_trusted = origin.empty() || is_listed || is_same_origin(origin, authority);

@@ -172,7 +172,7 @@ class V2Api {
   }
 
   // The head goes out at once. A watch that fails later is aborted, so that its client does not take the end
-  // for a response.
+  // for a response. If only its token has expired it ends empty, at which clients log in and watch again.
   void watch(const Ref<Exchange>& exchange, const v2::Request& request) {
     const auto has_begun = std::make_shared<bool>(false);
     calls_.start(exchange, MethodId::kV2Watch, v2::to_buffer(v2::encode(request)),
@@ -182,7 +182,7 @@ class V2Api {
                   },
                   [this, has_begun](Exchange& e, const api::RpcError& error) {
                     if (!*has_begun) return respond_keys(e, key_error(error), false);
-                    error.ok() ? e.finish() : e.abort();
+                    error.ok() || error.grpc_code == GrpcCode::kUnauthenticated ? e.finish() : e.abort();
                   }});
   }
 

@@ -133,6 +133,10 @@ class JsonDecoder {
     std::string_view digits;
     if (c == '"') {
       if (!in_.string(&digits)) return false;
+      if (f.kind == Kind::kEnum && digits.empty()) {  // as clients write a field that they do not set
+        *v = 0;
+        return true;
+      }
       if (const EnumValue* known = f.kind == Kind::kEnum ? f.enumeration->find(digits) : nullptr) {
         *v = static_cast<uint64_t>(int64_t{known->number});
         return true;

@@ -136,7 +136,7 @@ class Browsers(Test):
         self.enterContext(node.serving(node.flags("--enable-v2")))
         self.assertEqual(node.post("kv/put")[0], 200)
         for headers in (FOREIGN, {"Origin": "null"}, {**FOREIGN, "Authorization": "nobody verifies it"},
-                        {**FOREIGN, "Sec-Fetch-Site": "cross-site"}):
+                        {**FOREIGN, "Sec-Fetch-Site": "cross-site"}, {**FOREIGN, "X-Requested-With": "org.example.app"}):
             self.assertEqual(node.post("kv/deleterange", headers=headers)[0], 403, headers)
             for method, path in (("POST", "/v2/keys/queue?value=x"), ("GET", "/v2/keys/"), ("GET", "/v2/members")):
                 self.assertEqual(fetch(node.url + path, method, headers=headers)[0], 403, (path, headers))
@@ -173,6 +173,7 @@ class Browsers(Test):
             for host in ("localhost", "127.0.0.1", "[::1]", "own.example"):
                 self.assertEqual(status(host), 200, host)
             self.assertEqual(node.post("kv/range", headers={"Host": "other.example"})[0], 200)
+            self.assertIn("--cors", node.post("kv/range", headers={"Host": "a.example", **FOREIGN})[1])
         with node.serving(node.flags("--host-whitelist=other.example")):
             self.assertEqual(status("other.example"), 200)
 
@@ -193,7 +194,8 @@ class Json(Test):
             return node.post("kv/txn", json.dumps({"compare": [compare],
                                                    "success": [{"request_delete_range": {"key": "aw=="}}]}))
 
-        self.assertEqual([delete_if(result)[0] for result in ("not_equal", "UNEQUAL", "")], [200, 400, 400])
+        self.assertEqual([delete_if(result)[0] for result in ("not_equal", "UNEQUAL")], [200, 400])
+        self.assertEqual(node.post("kv/range", json.dumps({"key": "aw==", "sort_order": ""}))[0], 200)
         self.assertIn("use one of EQUAL, GREATER, LESS, NOT_EQUAL", delete_if("!=")[1])
         self.assertEqual(json.loads(node.post("kv/range")[1])["count"], "1")
         self.assertTrue(json.loads(delete_if("equal")[1])["succeeded"])
@@ -238,6 +240,8 @@ class Certificates(Test):
                 "peer-transport-security:\n  client-cert-auth: true\npeer-transport-security:\n  auto-tls: false\n")
         flags = [f"--config-file={self.write('etcd.yaml', text)}"]
         self.refuses("join the two sections", flags)
+        self.write("etcd.yaml", text + "  client-cert-auth:\n")
+        self.refuses("join the two sections", flags)
         self.write("etcd.yaml", text + "  client-cert-auth: true\n")
         self.passes_check(flags)
 
@@ -247,6 +251,9 @@ class Certificates(Test):
         self.passes_check(self.tls_flags(), {"QUORATE_CERT_FILE": "a script's own"})
 
     def test_they_count_as_authentication(self) -> None:
+        both = f"--listen-client-urls={self.node.url},{self.node.url.replace('http', 'https')}"
+        self.refuses("does not enable authentication",
+                     self.tls_flags("--client-cert-auth", f"--trusted-ca-file={self.ca}", both), NO_ANONYMOUS)
         with self.node.serving(self.tls_flags("--client-cert-auth", f"--trusted-ca-file={self.ca}"), NO_ANONYMOUS):
             self.assertRaises(OSError, fetch, self.node.url.replace("http", "https") + "/version",
                               context=ssl.create_default_context(cafile=self.ca))

@@ -66,6 +66,15 @@ class AuthMember {
         .out;
   }
 
+  // The status of the response, and curl's exit code.
+  std::string watch_v2_key(const std::string& login) const {
+    return run({{find_program("curl"), "-s", "-m", "50", "--noproxy", "*", "-u", login, "-w",
+                 "%{http_code} %{exitcode}", url_ + "/v2/keys/team/k?wait=true"},
+                {},
+                {}})
+        .out;
+  }
+
   int stop() {
     process_->signal(SIGTERM);
     return process_->wait(Millis(30'000)).value_or(-1);

@@ -55,6 +55,14 @@ bool needs_hash(const api::AuthUserAddRequest& r) {
 }
 bool needs_hash(const api::AuthUserChangePasswordRequest& r) { return !r.password.empty(); }
 
+// Nobody logs in with an empty password, so after `auth enable` no client could act as root. The member that
+// the client has called decides.
+bool locks_out_root(const UnaryCall& call, std::string_view name, std::string_view password) {
+  const Caller& caller = call.caller();
+  return name == auth::kRoot && password.empty() && !caller.is_forwarded() &&
+         (!caller.credentials || caller.credentials->certificate_name.empty());
+}
+
 // `hash`: replaces the request's own, unless it is empty.
 template <typename Request>
 void propose_without_password(const Ref<UnaryCall>& call, Change change, std::string_view hash) {
@@ -101,6 +109,10 @@ void hash_and_propose(ServiceContext& context, const Ref<UnaryCall>& call, Chang
   Request request;
   if (!decode_call(*call, arena, &request)) return;
   if (!needs_hash(request)) return propose_without_password<Request>(call, change, {});
+  if (locks_out_root(*call, request.name, request.password))
+    return call->finish({api::GrpcCode::kInvalidArgument,
+                         "etcdserver: root could not log in with an empty password; give one, or set "
+                         "no_password if root has a certificate"});
   if (context.auth_backend() == nullptr)
     return call->finish(api::unimplemented("this node cannot hash passwords"));
   // The name and the password lie in the call's message.
