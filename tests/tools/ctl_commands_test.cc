@@ -488,7 +488,7 @@ TEST_F(Ctl, AFailedSaveKeepsTheOldSnapshot) {
   EXPECT_PRED2(has, sh("mkdir d; quoratectl snapshot save d"), "5 Error: cannot save to \"d\"");
 
   server_.process().signal(SIGSTOP);
-  const auto saver = start("exec quoratectl snapshot save s.db");
+  const auto saver = start("exec quoratectl snapshot save --allow-stale s.db");
   EXPECT_TRUE(wait_until(kWait, [&] { return fs::exists(dir_ / "s.db.part"); }));
   saver->signal(SIGINT);
   EXPECT_EQ(saver->wait(kWait), 5);

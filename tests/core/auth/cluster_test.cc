@@ -221,6 +221,7 @@ TEST_F(AuthTest, ChangesWaitUntilEveryMemberIsUpgraded) {
     replica(2).env().newest_protocol = 1;
   };
   const auto add_role = [&] { return as("", Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "role"}); };
+  for (const size_t i : {0, 1}) rig.member(i).options.found_with_majority = true;
   ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok() && rig.run_until_ready());
   start_as_release();
   ASSERT_TRUE(rig.run_until_ready());
@@ -241,6 +242,7 @@ TEST_F(AuthTest, ChangesWaitUntilEveryMemberIsUpgraded) {
 }
 
 TEST_F(AuthTest, ChangesDoNotWaitForAMemberThatHasNeverRun) {
+  for (const size_t i : {0, 1}) rig.member(i).options.found_with_majority = true;
   ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok() && rig.run_until_ready());
   EXPECT_EQ(as("", Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "role"}), "");
   rig.time.run_for(kSecond);

@@ -126,6 +126,7 @@ TEST_F(RootSetup, AlsoHoldsForFoundersThatFirstStartedAsExisting) {
   for (const size_t i : {1, 2}) {
     rig.kill(i);
     rig.member(i).options.join_existing = false;
+    rig.member(i).options.found_with_majority = true;
     ASSERT_TRUE(rig.start(i).ok());
   }
   ASSERT_TRUE(rig.run_until_ready(30 * kSecond)) << rig.logs();

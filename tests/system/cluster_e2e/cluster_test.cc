@@ -194,7 +194,7 @@ TEST(Cluster, ForceNewClusterSavesWhatIsLeft) {
   ASSERT_TRUE(cluster.caught_up());
   for (size_t i = 0; i < cluster.size(); ++i) cluster[i].kill9();
   std::vector<std::string>& flags = cluster[1].setup().flags;
-  flags.emplace_back("--force-new-cluster");
+  flags.insert(flags.end(), {"--bump-revision=0", "--force-new-cluster"});
   ASSERT_TRUE(cluster.restart(1)) << cluster[1].log();
   const auto answer = UnaryCaller(cluster[1].connect()).call("MemberList", etcdserverpb::MemberListRequest());
   EXPECT_EQ(static_cast<etcdserverpb::MemberListResponse&>(*answer.message).members_size(), 1);

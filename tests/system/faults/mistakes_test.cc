@@ -171,7 +171,7 @@ TEST_F(Mistakes, APasswordSavesAClusterWhoseDirectoriesAreAllDeleted) {
     std::string output;
     for (size_t i = 0; i < running && !fs::exists(saved); ++i) {
       EXPECT_PRED_FORMAT2(IsSubstring, "failed", ctl(member(i), "--user=root:wrong snapshot save " + saved));
-      output += ctl(member(i), "--user=root:pw snapshot save " + saved);
+      output += ctl(member(i), "--user=root:pw snapshot save --allow-stale " + saved);
     }
     EXPECT_EQ(ask_restored(saved, "--user=root:pw get key"), "key\nv\n") << output;
     fs::remove(saved);
@@ -190,7 +190,7 @@ TEST_F(Mistakes, APasswordSavesAFollowerWithoutItsDirectoryAndItsLeader) {
     return http_get(member(2), "/metrics").find("\netcd_server_has_leader 0") != std::string::npos;
   }));
   const std::string saved = member(2).folder() + "/saved.db";
-  const std::string output = ctl(member(2), "--user=root:pw snapshot save " + saved);
+  const std::string output = ctl(member(2), "--user=root:pw snapshot save --allow-stale " + saved);
   EXPECT_EQ(ask_restored(saved, "--user=root:pw get key"), "key\nv\n") << output;
 }
 

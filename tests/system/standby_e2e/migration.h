@@ -123,7 +123,7 @@ class Migration : public testing::Test {
     const client::Client source = connect(urls(*source_), "root"), primary = connect(urls(*standby_), "root");
     EXPECT_HAS(source.put("k0", "v").status().message, "corrupt cluster");
     pb::HashKVRequest request;
-    request.set_revision(source.get("k0")->revision);
+    request.set_revision(source.get("k0", {.serializable = true})->revision);
     EXPECT_HAS(ctl(*standby_, "standby status"),
                "took over at revision " + to_string(request.revision()) + ".");
     EXPECT_EQ(call<pb::HashKVResponse>(source, "Maintenance/HashKV", request).hash(),

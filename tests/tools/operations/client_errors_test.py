@@ -230,6 +230,17 @@ class Errors(TlsTest):
         def log_in():
             return member.call("auth/authenticate", {"name": "root", "password": "x"})["token"]
 
+        token = member.call("auth/authenticate", {"name": "app", "password": "y"})["token"]
+        watch = self.enterContext(subprocess.Popen(
+            ["curl", "-sN", "--noproxy", "*", "-H", f"Authorization:{token}", f"{member.urls['client']}/v3/watch",
+             "-d", '{"create_request":{"key":"L2FwcC9h"}}'], stdout=subprocess.PIPE, text=True))
+        self.addCleanup(watch.kill)
+        self.assertIn('"created":true', watch.stdout.readline())
+        self.repeat_until("updated", [ETCDCTL, *"user passwd app --interactive=false --user=root:x".split()], "z\n")
+        changed = "etcdserver: the user's password was changed; log in, and call again"
+        self.assertIn(changed, watch.communicate(timeout=SECONDS)[0])
+        self.met.add(changed)
+
         token = log_in()
         member.kill()
         (self.folder / "jwt.key").write_text("k" * 64)
