@@ -422,6 +422,10 @@ int user_add(const Arguments& arguments) {
     // Scripts create users in this way for login by certificate. etcd would let anybody log in with the empty
     // password, and a user with no_password could never be given one.
     if (request.password().empty()) {
+      if (request.name() == "root" && arguments.text("cert").empty())
+        throw Failure(kBadArguments,
+                      "root could not log in with an empty password; give one, or add "
+                      "--no-password if root has a certificate");
       request.set_password(random_text(2));
       print_error("The password is empty, so " + go_quote(request.name()) +
                   " cannot log in with one until `user passwd` sets it.\n");

@@ -180,8 +180,8 @@ std::vector<Command> key_commands() {
     {"lock", "NAME [-- COMMAND...]", 1, kAnyNumber, "Wait for a lock and hold it",
      "Without COMMAND, prints the lock's key and holds it until interrupted.\n\n"
      "COMMAND runs with ETCD_LOCK_KEY and the fencing revision ETCD_LOCK_REV in its environment. The lock is "
-     "released when it ends, and its exit code is returned. Until then quoratectl ignores SIGINT and "
-     "SIGTERM: stop COMMAND with Ctrl-C, or signal the process group.\n\n"
+     "released when it ends, and its exit code is returned. Until then quoratectl ignores SIGINT, "
+     "SIGTERM, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2: stop COMMAND with Ctrl-C, or signal the process group.\n\n"
      "If the lock is lost or quoratectl is killed, COMMAND and its children get SIGTERM. SIGKILL follows after two "
      "seconds, or after half of --ttl if that is less.",
      "quoratectl lock migration -- ./migrate.sh --all",

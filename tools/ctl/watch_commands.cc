@@ -186,7 +186,7 @@ int run_locked(client::Lock& held, const std::vector<std::string>& command, Guar
   // A script that was sent our signal would die and leave its children working without the lock. So we
   // ignore signals, from after the fork, or the command would inherit that and be deaf to Ctrl-C.
   const auto ignore_signals = [](int) {
-    for (int number : {SIGINT, SIGTERM}) signal(number, SIG_IGN);
+    for (int number : {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2}) signal(number, SIG_IGN);
   };
   int code = 0;
   if (guarded != nullptr) {
@@ -201,10 +201,10 @@ int run_locked(client::Lock& held, const std::vector<std::string>& command, Guar
   const bool was_lost = held.lost().stop_requested();
   const client::Status released = held.release();
   if (was_lost && guarded != nullptr)
-    throw Failure(
-        kError,
-        "the lock was lost while the command ran, so the command was stopped; a longer --ttl outlasts "
-        "an outage, and --keep-running lets the command go on");
+    throw Failure(kError,
+                  "the lock was lost while the command ran, so the command was stopped; causes are an "
+                  "outage, which a longer --ttl outlasts, a revoked lease, and a login that fails; "
+                  "--keep-running lets the command go on");
   if (code != 0) throw Failure(code, "exit status " + std::to_string(code));
   if (was_lost) throw Failure(kError, "the lock was lost while the command ran");
   check(released);

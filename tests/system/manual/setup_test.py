@@ -250,10 +250,17 @@ class Files(ShellTest):
         self.assertNotIn("ROOT_PASSWORD", settings)
 
         # As 0.10.0 wrote it.
-        self.sh("cd quorate-cluster/members; cp a/root-password s; grep ROOT_PASSWORD a/quorate.env >>s/quorate.env")
+        give = "cd quorate-cluster/members; cp a/root-password s; grep ROOT_PASSWORD a/quorate.env >>s/quorate.env"
+        self.sh(give)
         self.assertRegex(self.sh("quoratectl setup"), "(?s)folders of s had.*sed -i .*rm -f .*user passwd root")
         self.assertEqual((holders(), self.text("members/s/quorate.env")), (["a", "admin"], settings))
-        self.assertNotIn("password", self.sh("quoratectl setup; quoratectl setup --revoke=s"))
+        self.assertNotIn("password", self.sh("quoratectl setup"))
+
+        self.sh("quoratectl setup --primary=dr")
+        self.sh(give)
+        self.sh("quoratectl setup")
+        self.assertEqual(holders(), ["a", "admin", "s"])
+        self.assertIn("user passwd root", self.sh("quoratectl setup --revoke=s"))
 
     def test_a_former_primary_is_not_made_a_standby_under_its_old_name(self):
         self.sh("quoratectl setup a=h1 b=h2; quoratectl setup --standby=dr s=h3; quoratectl setup --primary=dr")

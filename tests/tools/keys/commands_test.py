@@ -95,7 +95,7 @@ class Commands(Case):
         self.refused("/é2/a", "export", "/é", code=128)
         for prefix in ("/app/", "/app-", "/app/a", "/user", ""):
             self.ctl("export", prefix)
-            self.assertNotIn("Warning", self.err)
+            self.assertEqual("Warning" in self.err, prefix == "/user", prefix)
 
     def test_import_refuses_a_prefix_that_lacks_its_slash(self):
         source = {"/app/a": "1", "/app-secrets/a": "2"}

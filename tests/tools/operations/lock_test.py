@@ -61,6 +61,14 @@ class Lock(ClusterTest):
         self.assert_stopped(process)
         self.assertEqual((process.returncode, self.ctl("get job/ --prefix")), (1, ""))
 
+    def test_signals_that_are_meant_for_the_command_do_not_stop_it(self) -> None:
+        process = self.hold()
+        for number in (signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2):
+            process.send_signal(number)
+        self.release()
+        self.assertIn("next step", process.communicate(timeout=SECONDS)[0])
+        self.assertEqual(process.returncode, 0)
+
     def test_keep_running_lets_them_go_on(self) -> None:
         process = self.hold("--keep-running")
         self.ctl(f"lease revoke {self.lease}")

@@ -61,6 +61,9 @@ class UnusedInput(unittest.TestCase):
         self.assertIn("needs a command", self.ctl("lock job --keep-running", 128))
 
     def test_an_empty_password_is_not_stored(self) -> None:
+        self.assertIn("could not log in", self.ctl("user add root:", 128))
+        root = json.dumps({"name": "root", "password": ""})
+        self.assertEqual(self.member.get("/v3/auth/user/add", "client", method="POST", body=root)[0], 400)
         self.ctl("user add root:secret")
         self.assertIn("is empty", self.ctl("user passwd root --interactive=false", 128, "\n"))
         self.assertIn("cannot be combined", self.ctl("user add a --no-password --new-user-password=x", 128))

@@ -54,7 +54,7 @@ Archive open_archive(const Arguments& arguments, const std::string& flag) {
     // The backup would go to a local directory with the bucket's name.
     throw Failure(kBadArguments, "--" + flag +
                                      " names a directory, so --s3-endpoint would not be used; write s3://" +
-                                     place + ", or remove that flag");
+                                     place + " for a bucket, or ./" + place + " for a directory");
   } else {
     archive.store = open_directory(place, flag == "to");
   }

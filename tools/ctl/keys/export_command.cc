@@ -141,7 +141,9 @@ int run_export(const Arguments& arguments) {
 
   const std::string& prefix = arguments.operands[0];
   uint64_t exported = 0, leased = 0;
+  PrefixCheck prefix_check(arguments, prefix);
   const auto add = [&](const KeyValue& kv) {
+    prefix_check.add(kv.key(), kv.lease() != 0);
     ++(kv.lease() == 0 ? exported : leased);
     if (kv.lease() == 0) encoder.add(kv.key(), kv.value());
   };
@@ -151,6 +153,9 @@ int run_export(const Arguments& arguments) {
                                    : export_snapshot(arguments, pattern, add, shows_progress);
   encoder.finish();
   if (file) file->commit();
+  if (!prefix_check.key_beside().empty())
+    print_error("Warning: no key is below " + go_quote(prefix + "/") + ", so the export has only keys like " +
+                go_quote(prefix_check.key_beside()) + "; add --literal-prefix if you mean those\n");
   print_error("Exported " + restore_keys::count_of(exported, "key") + " at revision " +
               std::to_string(revision) + ", and skipped " + std::to_string(leased) + " with a lease." +
               (file ? describe_file(arguments) : "") + "\n");

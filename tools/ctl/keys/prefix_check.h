@@ -39,6 +39,9 @@ class PrefixCheck {
                                      "; end it with a slash, or add --literal-prefix to take them too");
   }
 
+  // The first such key that add() has had. Empty: none.
+  const std::string& key_beside() const { return key_beside_; }
+
  private:
   const std::string prefix_;
   const bool is_needed_;

@@ -213,8 +213,9 @@ std::vector<Holder> Directory::withdraw_root_password() {
   std::vector<Holder> members;
   for (const Holder* holder : record_.active()) {
     const fs::path folder = folder_of(*holder);
-    if (!holder->is_member() || holder->gets_root_password() || !fs::exists(folder / kRootPasswordFile))
-      continue;
+    // Without it, a promoted standby that starts empty would serve anyone.
+    const bool needs_it = holder->gets_root_password() || holder->cluster == record_.primary;
+    if (!holder->is_member() || needs_it || !fs::exists(folder / kRootPasswordFile)) continue;
     // The variable goes first, because a member does not start without the file that it names.
     std::vector<std::string> lines = split(read_if_present(folder / environment_name(*holder)), '\n');
     const auto names_file = [](const std::string& line) {

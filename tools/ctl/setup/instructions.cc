@@ -206,8 +206,11 @@ void explain_revocation(const Directory& directory, const std::vector<Holder*>& 
     print(
         "Clients read no revocation list. Stop the revoked member, and `member remove` or `member replace` "
         "it. deploy.yml does neither.\n");
-  if (std::ranges::any_of(holders, &Holder::gets_root_password))
-    print("That folder also held root's password. If it may have leaked:\n  quoratectl user passwd root\n");
+  if (std::ranges::any_of(holders,
+                          [](const Holder* one) { return one->is_member() || one->gets_root_password(); }))
+    print(
+        "That folder may also have held root's password. If it may have leaked:\n  quoratectl user passwd "
+        "root\n");
 }
 
 }  // namespace quorate::ctl::setup

@@ -89,7 +89,7 @@ class Host:
         self._layout, self._inputs = layout, inputs
         self._folder = layout.read_folder(service)
         # A standby copies its users from its source. Releases up to 0.10.0 gave its members the password anyway.
-        self._needs_no_password = service.cluster in layout.sources
+        self._needs_no_password = service.cluster in layout.sources and service.cluster != layout.primary
         text = self._folder.pop(f"{service.unit}.env", b"").decode("utf-8-sig", errors="replace")
         self.from_setup = EnvFile(text).effective
         if not self.from_setup:
