@@ -136,7 +136,7 @@ class Browsers(Test):
         self.enterContext(node.serving(node.flags("--enable-v2")))
         self.assertEqual(node.post("kv/put")[0], 200)
         for headers in (FOREIGN, {"Origin": "null"}, {**FOREIGN, "Authorization": "nobody verifies it"},
-                        {**FOREIGN, "Sec-Fetch-Site": "cross-site"}, {**FOREIGN, "X-Requested-With": "org.example.app"}):
+                        {**FOREIGN, "Sec-Fetch-Site": "cross-site"}, {**FOREIGN, "X-Requested-With": "org.example"}):
             self.assertEqual(node.post("kv/deleterange", headers=headers)[0], 403, headers)
             for method, path in (("POST", "/v2/keys/queue?value=x"), ("GET", "/v2/keys/"), ("GET", "/v2/members")):
                 self.assertEqual(fetch(node.url + path, method, headers=headers)[0], 403, (path, headers))

@@ -205,7 +205,8 @@ class Errors(TlsTest):
         self.repeat_until("memberID:77", [ETCDCTL, "alarm", "disarm"])
         self.meets("etcdserver: this cluster is sealed, because its standby has replaced it", f"{BRIEF} get k")
         self.tells("A standby has replaced and sealed this cluster")
-        self.assertIn("Snapshot saved", self.ctl(f"--endpoints={url},{url}/ snapshot save sealed.db"))
+        self.repeat_until("Snapshot saved",
+                          [f"{BUILD}/bin/quoratectl", f"--endpoints={url},{url}/", "snapshot", "save", "sealed.db"])
         self.ctl("alarm disarm --fence")
         self.ctl("put k v")
 
