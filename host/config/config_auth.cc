@@ -60,7 +60,7 @@ bool is_yes(std::string value) {
 std::string find_demand_for_logins(const Environment& environment) {
   for (const auto& [name, value] : environment) {
     if (value.empty()) continue;
-    if (name == "ALLOW_NONE_AUTHENTICATION" && !is_yes(value)) return name + "=" + value;
+    if (name == "ALLOW_NONE_AUTHENTICATION" && !is_yes(value)) return "ALLOW_NONE_AUTHENTICATION=" + value;
     if (name == "QUORATE_ROOT_PASSWORD" || name == "QUORATE_ROOT_PASSWORD_FILE") return name;
   }
   return {};

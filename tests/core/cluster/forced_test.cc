@@ -44,6 +44,18 @@ TEST_F(Forced, ASurvivorOfALostMajorityBumpsOnce) {
   EXPECT_EQ(force(0), kRevision + kBump) << "the flag has stayed";
 }
 
+TEST_F(Forced, NoClientIsAdmittedWhileAPowerCutCouldUndoTheStart) {
+  kill_all();
+  rig.member(0).options.force_new_cluster = true;
+  ASSERT_TRUE(rig.start(0).ok());
+  ASSERT_TRUE(runs_until([&] { return rig.member(0).serving; })) << rig.logs();
+  rig.power_cut(0, PowerCut::keep_none());
+  rig.member(0).options.force_new_cluster = false;
+  ASSERT_TRUE(rig.start(0).ok());
+  EXPECT_EQ(server(0).state().store().revision(), kRevision + kBump);
+  EXPECT_TRUE(rig.run_until_ready()) << rig.logs();
+}
+
 TEST_F(Forced, TheOperatorChoosesTheBump) {
   rig.member(0).options.force_bump = 0;
   EXPECT_EQ(force(0), kRevision);
