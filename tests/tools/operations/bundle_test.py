@@ -109,6 +109,7 @@ class Secrets(Bundles, TlsTest):
 
         def take_beside_load(flags):
             self.ctl(f"put /{key}/a/b {value} --user={user}:{password}")
+            self.ctl(f"put /{self.secrets['prefix']}/a {value}")  # only the recent load names this prefix
             self.act_as("due")
             self.ctl(f"get {key}")
             self.act_as("root")
