@@ -155,6 +155,12 @@ void StateRepair::install(Received received) {
                    {api::GrpcCode::kUnavailable,
                     "etcdserver: the request was executed, but a snapshot replaced the data before the "
                     "response was sent"});
+  // A physical compaction waits for the store that goes.
+  calls_.finish_if(
+      [](const Call& call) {
+        return call.method().id == api::MethodId::kKVCompact && call.stage() != Call::Stage::kProxied;
+      },
+      api::rpc_error(api::Error::kTimeout));
 
   parts_.wal->require_version(wal_version_for_state(received.recovered.meta));
   const Status status =

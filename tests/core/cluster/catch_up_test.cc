@@ -242,6 +242,33 @@ TEST_F(AbsenceTest, TheLogGoesOnceASnapshotIsCheaper) {
   expect_return_with(1);
 }
 
+TEST_F(AbsenceTest, ASnapshotEndsTheWaitForAPhysicalCompaction) {
+  for (size_t i = 0; i < rig.size(); ++i) {
+    rig.member(i).options.compaction_batch_limit = 1;
+    rig.member(i).options.compaction_sleep_ns = 3600 * kSecond;
+  }
+  start_all();
+  leader = rig.leader();
+  learner = (leader + 1) % 3;
+  write(120);
+  const auto call = rig.client().open(rig.member(learner).client_url, "/etcdserverpb.KV/Compact");
+  call->send(api::CompactionRequest{.revision = 121, .physical = true});
+  call->half_close();
+  rig.time.run_for(6 * kSecond);
+  ASSERT_EQ(server(learner).state().store().compacted(), 121);
+  rig.member(learner).machine->pause();
+  rig.time.run_for(5 * kSecond);
+  for (int i = 0; i < 30 && !logged("stopped keeping the log"); ++i) {
+    write(20);
+    rig.time.run_for(kSecond / 4);
+  }
+  ASSERT_FALSE(call->ended);
+  rig.member(learner).machine->resume();
+  ASSERT_TRUE(runs_until([&] { return snapshots() == 1; })) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return call->ended; }));
+  EXPECT_EQ(call->code, api::GrpcCode::kUnavailable);
+}
+
 TEST_F(AbsenceTest, TheLogDoesNotFillTheDisk) {
   ASSERT_NO_FATAL_FAILURE(go_away(false));
   rig.member(leader).files->set_part_quota(kWal, rig.member(leader).files->used(kWal) + 10 * kSegment);
