@@ -23,7 +23,7 @@ struct Client : Intake::Client {
     bytes = 0;
     tell();
   }
-  void tell() { is_read = intake.holds(this, bytes, is_proven); }
+  void tell() { is_read = intake.holds(this, bytes, is_proven, now_ns); }
   void send(uint64_t more) {
     bytes += more;
     heard(more);
@@ -36,7 +36,7 @@ struct Client : Intake::Client {
 
   Intake& intake;
   const bool is_proven;
-  uint64_t bytes = 0, dropped = 0;
+  uint64_t bytes = 0, dropped = 0, now_ns = 0;
   bool is_read = true;
 };
 
@@ -89,7 +89,7 @@ TEST_F(IntakeTest, WhoHasFinishedACallComesFirst) {
 TEST_F(IntakeTest, WhoIsSilentGivesWay) {
   fill();
   Client& waits = add();
-  waits.send(100'000);
+  waits.send(2 * Intake::kShare);
   ASSERT_FALSE(waits.is_read);
   // However long the process stood still.
   now_ += 100 * kSecond;
@@ -113,7 +113,7 @@ TEST_F(IntakeTest, WhoComesAfterACrowdThatDripsDoesNotWaitForIt) {
     intake_.look(now_ += Intake::kPause);
   }
   EXPECT_EQ(clients_.back()->dropped, 1u) << "it overtook, and stalled";
-  ASSERT_FALSE(clients_[400]->is_read);
+  ASSERT_FALSE(clients_[450]->is_read);
   for (const bool is_proven : {false, true}) {
     Client& late = add(is_proven);
     late.send(1'500'000);
@@ -121,19 +121,17 @@ TEST_F(IntakeTest, WhoComesAfterACrowdThatDripsDoesNotWaitForIt) {
     late.finish();
   }
   Client& greedy = add();
-  greedy.send(100'000);
+  greedy.send(2 * Intake::kShare);
   greedy.send(Intake::kAll / 2);
   EXPECT_FALSE(greedy.is_read);
 }
 
-TEST_F(IntakeTest, SmallRequestsPassASlowUploadButNotAStalledOne) {
+TEST_F(IntakeTest, SmallRequestsPassALongTurn) {
   fill();
-  Client& uploader = *clients_.back();
   Client& small = add();
   small.send(100'000);
-  for (int i = 0; i < 4; ++i) intake_.look(now_ += Intake::kPause);
+  for (int i = 0; i < 3; ++i) intake_.look(now_ += Intake::kPause);
   EXPECT_FALSE(small.is_read);
-  uploader.send(16'000);
   intake_.look(now_ += Intake::kPause);
   EXPECT_TRUE(small.is_read);
   small.send(Intake::kShare);
@@ -147,6 +145,80 @@ TEST_F(IntakeTest, NobodyIsDroppedWhileNobodyWaits) {
     intake_.look(now_);
   }
   for (const auto& client : clients_) EXPECT_EQ(client->dropped, 0u);
+}
+
+// A client whose socket keeps what it has sent until that is read.
+struct Sender : Client {
+  using Client::Client;
+  bool has_finished() const { return received == size; }
+  void deliver(uint64_t now) {
+    now_ns = now;
+    const uint64_t part = std::min(written - received, Intake::kAtATime);
+    if (!is_read || dropped != 0 || part == 0) return;
+    received += part;
+    has_finished() ? finish() : send(part);
+  }
+  uint64_t size = 1'400'000, written = 0, received = 0;
+};
+
+struct Crowd {
+  size_t frozen;
+  uint64_t seconds;  // within which a put among them is through
+};
+
+class FrozenCrowd : public testing::TestWithParam<Crowd> {
+ protected:
+  // Adds the frozen clients, and returns one more that is second to last, so that it does not overtake.
+  Sender& add_all() {
+    for (size_t i = 0; i <= GetParam().frozen; ++i)
+      senders_.emplace_back(std::make_unique<Sender>(&intake_))->written = 700'000;
+    return *senders_[senders_.size() - 2];
+  }
+  // Lets 10 ms pass.
+  void step() {
+    now_ += kSecond / 100;
+    uint64_t all = 0;
+    for (const auto& sender : senders_) {
+      sender->deliver(now_);
+      all += sender->bytes;
+    }
+    intake_.look(now_);
+    ASSERT_LT(all, 2 * Intake::kAll + senders_.size() * (Intake::kLittle + Intake::kAtATime) + (4 << 20));
+  }
+  uint64_t now_ = kSecond;
+  Intake intake_;
+  std::vector<std::unique_ptr<Sender>> senders_;
+};
+
+TEST_P(FrozenCrowd, IsFoundOutTogether) {
+  Sender& healthy = add_all();
+  healthy.written = healthy.size;
+  while (!healthy.has_finished() && now_ < (1 + GetParam().seconds) * kSecond)
+    ASSERT_NO_FATAL_FAILURE(step());
+  EXPECT_TRUE(healthy.has_finished());
+}
+
+TEST_P(FrozenCrowd, DoesNotTakeASlowSenderWithIt) {
+  Sender& slow = add_all();
+  while (!slow.has_finished() && now_ < 200 * kSecond) {
+    slow.written = std::min(slow.size, now_ / kSecond * 100'000);  // a burst each second
+    ASSERT_NO_FATAL_FAILURE(step());
+    ASSERT_EQ(slow.dropped, 0u);
+  }
+  EXPECT_TRUE(slow.has_finished());
+}
+
+INSTANTIATE_TEST_SUITE_P(Intake, FrozenCrowd, testing::Values(Crowd{10, 2}, Crowd{36, 5}, Crowd{500, 90}));
+
+TEST_F(IntakeTest, ASlowSenderIsNoStallHoweverManyWait) {
+  fill();
+  Client& slow = *clients_.back();
+  for (int i = 0; i < 500; ++i) add().send(2 * Intake::kShare);
+  for (int i = 0; i < 100; ++i) {
+    slow.send(100'000 * Intake::kPause / kSecond);
+    intake_.look(now_ += Intake::kPause);
+  }
+  EXPECT_EQ(slow.dropped, 0u);
 }
 
 // Per run: 200 clients, half of which have finished a call before, and 1,000 s in steps of 50 ms. In each,
@@ -194,7 +266,7 @@ TEST_F(IntakeTest, EveryMessageComesAndMemoryIsBounded) {
           is_dead[i] = random() % 500 == 0;
         }
       }
-      ASSERT_LT(all, Intake::kAll + 200 * (Intake::kLittle + (64 << 10)) + (4 << 20));
+      ASSERT_LT(all, 2 * Intake::kAll + 200 * (Intake::kLittle + (64 << 10)) + (4 << 20));
     }
   }
 }

@@ -51,8 +51,6 @@ def freeze_uploads(cluster):
             with contextlib.suppress(TimeoutError):
                 stack.enter_context(connect(member, 0.01)).request(
                     "POST", "/v3/kv/put", '{"value": "' + "A" * 700_000, {"Content-Length": "1400000"})
-        # The case is a put that comes after them. One among them waits for its turn (docs/reference/limits.md).
-        member.call("maintenance/status", {})
         start = time.monotonic()
         member.call("kv/put", {"key": "YQ==", "value": "A" * 1_400_000})
         return time.monotonic() - start

@@ -6,12 +6,15 @@
 // which too little comes in its time, the more the more wait, loses the messages that it has begun. That time
 // is counted in looks: a process that stood still itself has heard nobody.
 //
-// Those that have finished a call before have most of the turns. A crowd that stalls takes minutes to be
-// found out one by one: so once a turn has been slow there is a second one, for whoever came last. If that
-// one stalls, too, it is kept for those who come after it.
+// Those that have finished a call before have most of the turns. Once a turn has been slow there is a second
+// one, for whoever came last. If that one stalls, too, it is kept for those who come after it.
 //
-// Slow uploads must not hold up the others. So while a turn lasts, the same amount of memory again serves the
-// clients that hold less than kShare, and those whose bytes come quickly.
+// Slow or frozen uploads must not hold up the others. So while a turn lasts, the same amount of memory again
+// serves the clients that hold less than kShare, and those whose bytes come quickly.
+//
+// Only reading a client to the end of what it has sent shows that it is frozen, and memory allows that for a
+// few at a time. Their silences must not add up. So once one has stalled, a client whose message is as old as
+// that silence may be silent only as long as kBurst takes at the pace that it has had.
 //
 // For transports to share among the sessions that they serve to clients.
 //
@@ -30,7 +33,7 @@
 
 namespace quorate::plugin {
 
-// [loop] From Connection::query(); hosts before 0.4.0 do not offer it. It lives as long as the connection.
+// [loop] From Connection::query(); a host may lack it. It lives as long as the connection.
 class UploadBudget {
  public:
   static constexpr const char* kId = "quorate.transport.upload-budget/1";
@@ -42,7 +45,7 @@ class UploadBudget {
   ~UploadBudget() = default;
 };
 
-// [loop] From Connection::query(); hosts before 0.6.0 do not offer it. It lives as long as the connection.
+// [loop] From Connection::query(); a host may lack it. It lives as long as the connection.
 class TotalUploadBudget {
  public:
   static constexpr const char* kId = "quorate.transport.total-upload-budget/1";
@@ -60,10 +63,12 @@ class Intake {
   static constexpr uint64_t kQuickNsPerByte = 2000, kQuickSlackNs = 500'000'000;
   static constexpr uint64_t kLittle = 8u << 10;
   static constexpr uint64_t kAtATime = 64u << 10;  // what may come of one client before it is counted
-  static constexpr uint64_t kPause = 250'000'000;  // ns; how often those that wait should look()
-  static constexpr uint32_t kSilentLooks = 8;
+  static constexpr uint64_t kPause = 100'000'000;  // ns; how often those that wait should look()
+  static constexpr uint32_t kSilentLooks = 20;
+  static constexpr uint32_t kFewestSilentLooks = 3;  // more than TCP takes to resend a packet nearby
+  static constexpr uint64_t kBurst = 128u << 10;     // what a sender that limits its rate may send at once
   // Bytes that are no silence: so many for each that waits, at least kLittle, and at most so many.
-  static constexpr uint64_t kPaceForEach = 1u << 10, kMostPace = 256u << 10;
+  static constexpr uint64_t kPaceForEach = 1u << 10, kMostPace = 96u << 10;
   // Complete requests count from this size on, and only while nothing but core is needed to be done with
   // them: their client is not heard meanwhile. Smaller ones are bounded by their number.
   static constexpr uint64_t kLargeRequest = 4u << 10;
@@ -77,7 +82,8 @@ class Intake {
     // So many bytes have come of it, whatever they are.
     void heard(uint64_t bytes) {
       heard_ += bytes;
-      since_look_ += bytes;
+      sent_ += bytes;
+      idle_looks_ = 0;
       quick_until_ns_ += bytes * kQuickNsPerByte;
     }
 
@@ -92,7 +98,9 @@ class Intake {
     uint32_t looks_ = 0;           // so many looks
     uint64_t quick_until_ns_ = 0;  // so long its bytes keep it at the pace of a quick client
     bool is_behind_ = false;       // that pace
-    uint64_t since_look_ = 0;      // bytes, in its turn
+    uint64_t began_ns_ = 0;        // when it got its ticket
+    uint64_t sent_ = 0;            // bytes since then
+    uint32_t idle_looks_ = 0;      // in which it was read, and nothing came
     bool waits_ = false;
   };
 
@@ -130,22 +138,28 @@ class Intake {
   static void measure_pace(Client* client, uint64_t now_ns);
   bool may_pass(const Client* client) const;
   void let_pass();
+  bool has_stalled(Client* client, uint64_t pace) const;
   void go_on();
   void let_last_overtake();
   void read(Client* client);
 
-  static constexpr uint64_t kOthersTurn = 4;  // every so many
+  static constexpr uint64_t kOthersTurn = 4;           // every so many
+  static constexpr uint32_t kLongTurnLooks = 3;        // by then its socket's backlog has been read
+  static constexpr uint64_t kLargestUsual = 3u << 19;  // the default limit for a request
 
   std::shared_ptr<std::atomic<uint64_t>> all_threads_;  // the sum of their all_; null: no budget is shared
   uint64_t own_budget_ = kAll, total_budget_ = 0;
   uint64_t budget_ = kAll;
   uint64_t all_ = 0;
+  uint64_t passing_limit_ = 0;  // for all_, while a long turn holds the others up
   uint64_t turns_ = 1;
   uint64_t looked_ns_ = 0;
-  Client* turn_ = nullptr;       // is read on, whatever all hold
-  uint32_t turn_looks_ = 0;      // that it has lasted
-  bool is_slow_ = false;         // a turn was, and some have waited ever since
-  bool has_slow_turns_ = false;  // one has made slow progress since half of the budget was free
+  Client* turn_ = nullptr;   // is read on, whatever all hold
+  uint32_t turn_looks_ = 0;  // that it has lasted
+  bool is_slow_ = false;     // a turn was, and some have waited ever since
+  // Both last until nobody waits and half of the budget is free.
+  bool is_held_up_ = false;      // a turn was long
+  bool has_stalls_ = false;      // a client lost its message
   Client* overtakes_ = nullptr;  // has the second turn, up to half of kAll
   uint64_t tickets_ = 0;
   uint64_t stalled_ticket_ = 0;  // of the last one that stalled in it
@@ -177,6 +191,10 @@ inline bool Intake::weigh(Client* client, uint64_t bytes, bool has_proved_itself
 }
 
 inline void Intake::measure_pace(Client* client, uint64_t now_ns) {
+  if (client->bytes_ <= kLittle) {
+    client->began_ns_ = now_ns;
+    client->sent_ = 0;
+  }
   const uint64_t latest = now_ns + kQuickSlackNs;
   // The time in which it is not read does not count.
   const bool restarts = client->bytes_ <= kLittle || (client->waits_ && !client->is_behind_);
@@ -185,17 +203,26 @@ inline void Intake::measure_pace(Client* client, uint64_t now_ns) {
 }
 
 inline bool Intake::may_pass(const Client* client) const {
-  return has_slow_turns_ && all_ <= 2 * budget_ && (client->bytes_ <= kShare || !client->is_behind_);
+  return is_held_up_ && all_ <= passing_limit_ && (client->bytes_ <= kShare || !client->is_behind_);
 }
 
+// Memory that is spread over many would complete no message, and would show of nobody that it is frozen. So
+// only as many are read as it can hold whole, and first those that have come furthest.
 inline void Intake::let_pass() {
-  std::vector<Client*> passing;
-  for (const std::deque<Client*>* queue : {&proven_, &strange_}) {
-    for (Client* client : *queue) {
-      if (may_pass(client) && all_ + passing.size() * kAtATime < 2 * budget_) passing.push_back(client);
-    }
-  }
-  for (Client* client : passing) {
+  if (!is_held_up_) return;
+  std::vector<Client*> waiting(proven_.begin(), proven_.end());
+  const auto strangers = waiting.insert(waiting.end(), strange_.begin(), strange_.end());
+  const auto holds_more = [](const Client* a, const Client* b) { return a->bytes_ > b->bytes_; };
+  std::stable_sort(waiting.begin(), strangers, holds_more);
+  std::stable_sort(strangers, waiting.end(), holds_more);
+  // The first read of each client is in no budget, and a crowd's would leave no room.
+  passing_limit_ = budget_ + own_budget_;
+  for (const Client* client : waiting) passing_limit_ += std::min(client->bytes_, kAtATime);
+  uint64_t expected = all_;
+  for (Client* client : waiting) {
+    if (expected >= passing_limit_) return;
+    if (all_ >= budget_ && !may_pass(client)) continue;
+    expected += kLargestUsual;
     stop_waiting(client);
     read(client);
   }
@@ -224,7 +251,6 @@ inline void Intake::count(Client* client, uint64_t bytes) {
   all_ = all_ - client->bytes_ + bytes;
   client->bytes_ = bytes;
   update_budget();
-  if (all_ <= budget_ / 2) has_slow_turns_ = false;
   if (bytes <= kLittle) {
     read_.erase(client);
     if (turn_ == client) turn_ = nullptr;
@@ -235,14 +261,16 @@ inline void Intake::count(Client* client, uint64_t bytes) {
 }
 
 inline void Intake::go_on() {
-  uint64_t room = budget_ - std::min(budget_, all_);
+  if (proven_.empty() && strange_.empty()) {
+    is_slow_ = false;
+    if (all_ <= budget_ / 2) is_held_up_ = has_stalls_ = false;
+    return;
+  }
+  uint64_t room = is_held_up_ ? 0 : budget_ - std::min(budget_, all_);  // then let_pass() gives it out
   while (turn_ == nullptr || room >= kAtATime) {
     const bool others = proven_.empty() || (turns_ % kOthersTurn == 0 && !strange_.empty());
     std::deque<Client*>& queue = others ? strange_ : proven_;
-    if (queue.empty()) {
-      is_slow_ = false;
-      return;
-    }
+    if (queue.empty()) return;
     ++turns_;
     Client* next = queue.front();
     queue.pop_front();
@@ -270,9 +298,21 @@ inline void Intake::let_last_overtake() {
 
 inline void Intake::read(Client* client) {
   client->waits_ = false;
-  client->heard_ = client->looks_ = 0;
+  client->heard_ = client->looks_ = client->idle_looks_ = 0;
+  if (!client->is_behind_)
+    client->quick_until_ns_ = std::max(client->quick_until_ns_, looked_ns_ + kQuickSlackNs);
   read_.insert(client);
   client->read_on();
+}
+
+// Counts one look.
+inline bool Intake::has_stalled(Client* client, uint64_t pace) const {
+  if (client->heard_ >= pace) client->heard_ = client->looks_ = 0;
+  const uint32_t idle = client->idle_looks_++;
+  if (++client->looks_ > kSilentLooks) return true;
+  const uint64_t age = (looked_ns_ - std::min(looked_ns_, client->began_ns_)) / kPause;
+  return has_stalls_ && age >= kSilentLooks && idle >= kFewestSilentLooks &&
+         idle * client->sent_ > age * kBurst;
 }
 
 inline void Intake::look(uint64_t now_ns) {
@@ -280,21 +320,20 @@ inline void Intake::look(uint64_t now_ns) {
   if (now_ns - looked_ns_ < kPause || waiting == 0) return;
   looked_ns_ = now_ns;
   update_budget();
-  if (++turn_looks_ > kSilentLooks) is_slow_ = true;
+  if (++turn_looks_ > kLongTurnLooks) is_held_up_ = true;
+  if (turn_looks_ > kSilentLooks) is_slow_ = true;
   const uint64_t pace = std::clamp(waiting * kPaceForEach, kLittle, kMostPace);
   std::vector<Client*> silent;
-  // By the third look its socket's backlog has been read. A client that is silent then loses its turn soon.
-  if (turn_ != nullptr && std::exchange(turn_->since_look_, 0) >= kPaceForEach && turn_looks_ > 2)
-    has_slow_turns_ = true;
   for (Client* client : read_) {
-    if (client->heard_ >= pace) client->heard_ = client->looks_ = 0;
-    if (++client->looks_ <= kSilentLooks) continue;
-    client->looks_ = 0;
+    if (!has_stalled(client, pace)) continue;
+    client->looks_ = client->idle_looks_ = 0;
     silent.push_back(client);
     if (client == turn_) turn_ = nullptr;
     if (client == overtakes_) stalled_ticket_ = std::exchange(overtakes_, nullptr)->ticket_;
   }
+  const uint64_t before = all_;
   for (Client* client : silent) client->drop_unfinished();
+  if (all_ < before) has_stalls_ = true;
   go_on();
   let_pass();
 }
