@@ -60,6 +60,9 @@ uint64_t bytes_to_send(const Watcher& w) {
   return pending.bytes() <= kSmallResponseBytes ? std::min(all, kSmallResponseBytes) : all;
 }
 
+// jetcd and older Go clients resume at the revision of a notification, and would get that event again.
+bool has_event_of(const Watcher& w, int64_t revision) { return w.is_just_past_event && w.next() > revision; }
+
 }  // namespace
 
 Stream::~Stream() {
@@ -499,9 +502,8 @@ void Stream::on_compaction() {
 void Stream::send_early_progress() {
   if (full()) return;  // compactions may be frequent, and the client may never read
   for (const Watcher& w : watchers_) {
-    // Go's client before 3.5.9 resumes at the revision of a notification, and would get that event again.
-    const bool has_latest_event = !w.quiet && w.next() > parts_.source.revision();
-    if (w.progress && may_get_progress(w) && !has_latest_event) respond({.watch_id = w.id});
+    if (w.progress && may_get_progress(w) && !has_event_of(w, parts_.source.revision()))
+      respond({.watch_id = w.id});
   }
 }
 
@@ -509,9 +511,7 @@ void Stream::send_last_progress() {
   if (is_busy()) return;
   send_dirty();
   for (const Watcher& w : watchers_) {
-    // As in send_early_progress(): some clients would get that event again.
-    const bool has_latest_event = w.is_just_past_event && w.next() > parts_.source.revision();
-    if (may_get_progress(w) && !has_latest_event) respond({.watch_id = w.id});
+    if (may_get_progress(w) && !has_event_of(w, parts_.source.revision())) respond({.watch_id = w.id});
   }
 }
 

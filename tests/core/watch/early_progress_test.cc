@@ -68,6 +68,40 @@ TEST_F(EarlyProgress, DoesNotRepeatTheRevisionOfTheLastEvent) {
   EXPECT_FALSE(client_->has_response());
 }
 
+// The parameter: the replay reads the store, and not the recent events.
+class ProgressAfterReplay : public EarlyProgress, public testing::WithParamInterface<bool> {
+ protected:
+  void replay(int64_t from) {
+    if (GetParam()) {
+      ASSERT_TRUE(rig_.stop().ok());
+      ASSERT_TRUE(rig_.start().ok());
+      client_.emplace(rig_);
+    }
+    watch({.key = "a", .start_revision = from, .progress_notify = true});
+    rig_.executor.advance(100'000'000);
+    ASSERT_EQ(client_->take().events.size(), 1u);
+  }
+};
+
+TEST_P(ProgressAfterReplay, IsSentIfOtherKeysWereWrittenAfterTheEvent) {
+  const int64_t first = rig_.put("a", "1");
+  rig_.put("b", "1");
+  const int64_t current = rig_.put("b", "2");
+  replay(first);
+  compact(current);
+  ASSERT_TRUE(client_->has_response());
+  EXPECT_EQ(client_->take().header->revision, current);
+}
+
+TEST_P(ProgressAfterReplay, DoesNotRepeatTheRevisionOfTheEvent) {
+  const int64_t first = rig_.put("b", "1"), current = rig_.put("a", "1");
+  replay(first);
+  compact(current);
+  EXPECT_FALSE(client_->has_response());
+}
+
+INSTANTIATE_TEST_SUITE_P(Sources, ProgressAfterReplay, testing::Bool());
+
 TEST_F(EarlyProgress, ReachesEveryWatchOfALargeStream) {
   constexpr size_t kWatches = 30'000;
   for (size_t i = 0; i < kWatches; ++i) watch({.key = "a", .progress_notify = true});
