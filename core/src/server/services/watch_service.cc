@@ -75,7 +75,11 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     return extras_.exists() && extras_->permissions.has_suspended_watches();
   }
   // The client sends no more; its watches go on until it leaves.
-  void on_requests_end() override {}
+  void on_requests_end() override {
+    if (ended()) return;
+    extras_.get_or_create().is_half_closed = true;
+    finish_if_unused();
+  }
   void on_writable() noexcept override {
     if (ended()) return;
     if (extras_.exists() && std::exchange(extras_->are_requests_paused, false)) writer().request(1);
@@ -89,7 +93,10 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   void fail(std::string_view why) override { finish({api::GrpcCode::kUnavailable, std::string(why)}); }
   void on_idle() override {
     if (ended() || !extras_.exists() || !extras_->held_request) return;
+    const auto self = plugin::Ref<StreamCall>::share(this);
+    const bool is_half_closed = std::exchange(extras_->is_half_closed, false);
     decide(*std::exchange(extras_->held_request, std::nullopt));
+    if (is_half_closed) on_half_close();  // which waits for the decision on that request
   }
   uint64_t queued_bytes() override { return ended() ? 0 : writer().queued_bytes(); }
   bool has_room(uint64_t bytes) override { return output().has_room(bytes); }
@@ -105,7 +112,13 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   }
   bool may_replay(uint64_t bytes) override { return context().load().may_replay(*this, bytes); }
   uint64_t max_replay_bytes() override { return context().load().max_replay_bytes(*this); }
-  void on_watch_closed(std::string_view key) override { context().load().close_watch(key, owner_); }
+  void on_watch_closed(std::string_view key) override {
+    context().load().close_watch(key, owner_);
+    if (ended() || !is_half_closed()) return;
+    // The watch's last response is still to be sent.
+    context().runtime().executor->defer(
+        context().scope().guard([this, self = plugin::Ref<StreamCall>::share(this)] { finish_if_unused(); }));
+  }
   OnClosed on_watches_closed(uint64_t count) override {
     return context().load().close_watches(count, owner_);
   }
@@ -122,6 +135,13 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   }
   WatchOutput output() { return {*this, stream_.get(), extras_}; }
   WatchPermissions permissions() { return {*this, *stream_, extras_}; }
+  bool is_half_closed() const { return extras_.exists() && extras_->is_half_closed; }
+  // Nothing can be sent on such a stream any more, and it counts against --max-concurrent-streams.
+  void finish_if_unused() {
+    if (ended() || !is_half_closed() || extras_->held_request) return;
+    const bool has_watch = stream_->visit(INT64_MIN, 0, {}).has_value();
+    if (!has_watch) finish_ok();
+  }
   // Who does not read the answers to its requests is not asked for more of them.
   void ask_for_more() {
     if (ended()) return;
