@@ -2,6 +2,7 @@
 // who has the oldest holds the lock, or leads, and the others wait until those before them are gone. Both are
 // made of other calls, as in etcd, and fail with the texts of those under the code Unknown. etcd-surface
 // §1.9.
+#include <array>
 #include <initializer_list>
 #include <optional>
 
@@ -150,9 +151,7 @@ class Contender final : public Work<Contender> {
     lease_ = lease;
     call_->flow().charge(call_->message().size() + name_.size());
   }
-  ~Contender() {
-    if (watch_) watch_->cancel();
-  }
+  ~Contender() { cancel_watches(); }
   void start() {
     if (context_.lock_cleaner().is_draining()) return call_->finish(api::rpc_error(api::Error::kStopped));
     with_lease(lease_, &Contender::open_claim);
@@ -245,35 +244,48 @@ class Contender final : public Work<Contender> {
     win(response.header->revision);
   }
 
-  // The youngest of those before this one: when it is gone, the others mostly are, too.
+  // Reads the youngest of those before this one: when it is gone, the others mostly are, too. Its own lease
+  // may have ended meanwhile.
   void wait() {
     const std::string end = api::prefix_end(prefix());
-    api::RangeRequest before = first_below(prefix(), end, false, created_ - 1);
-    before.keys_only = true;
-    then(MethodId::kKVRange, before, &Contender::found);
+    wire::Arena arena;
+    api::RangeRequest youngest = first_below(prefix(), end, false, created_ - 1);
+    youngest.keys_only = true;
+    const api::RangeRequest get{.key = key_, .keys_only = true};
+    RequestOp before, own;
+    before.set_request_range(&youngest);
+    own.set_request_range(&get);
+    then(MethodId::kKVTxn, if_created(arena, key_, created_, {before, own}), &Contender::found);
   }
-  void found(const api::RangeResponse& response) {
-    if (response.kvs.empty()) return has_written() ? look_again() : take_over_as_holder();
-    if (!has_written()) return take_over_behind(response.kvs[0]);
-    wait_for(response.kvs[0].key, response.header->revision);
+  void found(const api::TxnResponse& response) {
+    if (!response.succeeded) return has_written() ? fail_without_key() : enter();
+    if (const auto& older = before_of(response).kvs; !older.empty())
+      return has_written() ? wait_for(older[0].key, response.header->revision) : take_over_behind(older[0]);
+    const int64_t last_write = response.responses[1].response_range->kvs[0].mod_revision;
+    if (last_write != claim_->revision) return take_over_as_holder();
+    if (!campaigns_) header_ = *response.header;
+    win(last_write);
   }
-  // Until the key that was there at that revision is gone.
+  // Until that key or its own is gone. Both were there at that revision.
   void wait_for(std::string_view key, int64_t revision) {
     call_->release_slot();  // who is before this one may have to leave on the same connection
+    watches_ = {watch_deletion(key, revision), watch_deletion(key_, revision)};
+  }
+  plugin::Ref<OwnCall> watch_deletion(std::string_view key, int64_t revision) {
     wire::Arena arena;
     api::WatchCreateRequest create{.key = key, .start_revision = revision + 1};
     create.filters.push_back(arena, api::WatchCreateRequest::FilterType::kNoPut);
     api::WatchRequest watch;
     watch.set_create_request(&create);
-    watch_ =
-        OwnCall::start(context_, call_->caller().internal(), MethodId::kWatch, wire::encode_to_buffer(watch),
-                       {[weak = weak_from_this()](const plugin::Buffer& message) {
-                          if (const auto self = weak.lock()) self->heard(message);
-                        },
-                        [weak = weak_from_this()](const api::RpcError& error) {
-                          if (const auto self = weak.lock()) self->fail(error.text);
-                        }},
-                       {call_->connection(), nullptr});
+    return OwnCall::start(context_, call_->caller().internal(), MethodId::kWatch,
+                          wire::encode_to_buffer(watch),
+                          {[weak = weak_from_this()](const plugin::Buffer& message) {
+                             if (const auto self = weak.lock()) self->heard(message);
+                           },
+                           [weak = weak_from_this()](const api::RpcError& error) {
+                             if (const auto self = weak.lock()) self->fail(error.text);
+                           }},
+                          {call_->connection(), nullptr});
   }
   // That it was created, deleted, or ended, because it fell behind: to look again is always right.
   void heard(const plugin::Buffer& message) {
@@ -281,20 +293,14 @@ class Contender final : public Work<Contender> {
     api::WatchResponse response;
     (void)wire::decode(&response, {message.chars(), message.size()}, arena);
     if (response.events.empty() && !response.canceled) return;
-    std::exchange(watch_, {})->cancel();
+    cancel_watches();
     wait();
   }
+  void cancel_watches() {
+    for (const plugin::Ref<OwnCall>& watch : std::exchange(watches_, {}))
+      if (watch) watch->cancel();
+  }
 
-  // Its own lease may have ended while it waited.
-  void look_again() {
-    then(MethodId::kKVRange, api::RangeRequest{.key = key_, .keys_only = true}, &Contender::seen);
-  }
-  void seen(const api::RangeResponse& response) {
-    if (response.kvs.empty() || response.kvs[0].create_revision != created_) return fail_without_key();
-    if (response.kvs[0].mod_revision != claim_->revision) return take_over_as_holder();
-    if (!campaigns_) header_ = *response.header;
-    win(claim_->revision);
-  }
   void fail_without_key() { fail(campaigns_ ? "election: session is expired" : "mutex: session is expired"); }
 
   // `written`: the revision of the key's last write.
@@ -315,7 +321,7 @@ class Contender final : public Work<Contender> {
   int64_t created_ = 0;  // the revision that made the key
   std::shared_ptr<LockCleaner::Claim> claim_;
   api::ResponseHeader header_;
-  plugin::Ref<OwnCall> watch_;
+  std::array<plugin::Ref<OwnCall>, 2> watches_;
 };
 
 // ---- The others
