@@ -28,6 +28,7 @@ constexpr std::string_view kPeerField = "remote-peer-id";
 constexpr char kConnectedText[] = "established TCP streaming connection with remote peer";
 constexpr char kOtherMemberText[] = "ignored streaming request; ID mismatch";
 constexpr std::string_view kOtherClusterText = "cluster ID mismatch";
+constexpr char kIgnoredText[] = "request sent was ignored due to cluster ID mismatch";
 
 // etcd logs these as two lines.
 constexpr char kLostPhrases[] =
@@ -309,7 +310,10 @@ void Peers::refused(MemberId member, const api::RpcError& error) {
               {{kPeerField, member},
                LogField::if_present("error", mismatch),
                {"detail", error.text},
-               advice_for(error.text)});
+               advice_for(error.text),
+               telemetry::etcd_phrase(mismatch.empty() ? "" : kIgnoredText)});
+    // Hydra compares `level` and `msg` with etcd's.
+    if (!mismatch.empty()) log_error(runtime_.log, kIgnoredText, {{kPeerField, member}});
   }
   // A member that cannot dial this one must not overrule one that can.
   if (error.text == kCopyText &&
