@@ -126,7 +126,7 @@ void Listeners::log_ready(LogSink* log) const {
         log_listener(log, message, {{"traffic", client_protocols_}, {"address", entry.bound}});
     }
   };
-  log_listener(log, "ready to serve client requests", {});
+  log_listener(log, "ready to serve client requests", {{"etcd-msg", "now serving peer/client/metrics"}});
   log_each("serving client traffic insecurely; this is strongly discouraged!",
            [](const Url& url) { return !url.is_unix() && (!url.is_secure() || url.also_plaintext); });
   log_each("serving client traffic securely", [](const Url& url) { return url.is_secure(); });

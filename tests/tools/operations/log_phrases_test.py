@@ -56,6 +56,22 @@ class Phrases(ClusterTest):
         wait_until(lambda: "space exceeded" in self.ctl(f"put a {'x' * 60000}", code=None), "the quota to fill")
         self.expect(m0, "alarm raised", "message exceeded backend quota; raising alarm")
 
+    def test_a_start(self) -> None:
+        [member] = self.plan(1)
+        self.cluster.__enter__()
+        self.assertEqual(phrases_of(member, "ready to serve client requests"), ["now serving peer/client/metrics"])
+
+    def test_a_member_of_another_cluster(self) -> None:
+        m0, m1 = self.plan(2)
+        m0.start()
+        m1.start("--initial-cluster-token=other")
+        phrase = "request sent was ignored due to cluster ID mismatch"
+        for member in (m0, m1):
+            self.expect(member, "a member refuses this one", phrase)
+            member.wait_for_log(f'"msg":"{phrase}"')
+            lines = [json.loads(line) for line in member.log().split("\n")[:-1]]
+            self.assertEqual({line["level"] for line in lines if line["msg"] == phrase}, {"error"})
+
     def test_the_page_names_only_metrics_and_alerts_that_exist(self):
         [member] = self.plan(1)
         self.cluster.__enter__()
