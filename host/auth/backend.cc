@@ -34,7 +34,9 @@ ByteView view(std::string_view text) { return {text.data(), text.size()}; }
 
 // Counts it, and names the plugin in its text.
 Status failure_of(const std::string& plugin_name, PluginState& state, const Status& status) {
-  ++(status.code() == Code::kInvalid || status.code() == Code::kNotFound ? state.refusals : state.errors);
+  const bool is_refusal = status.code() == Code::kInvalid || status.code() == Code::kNotFound;
+  ++(is_refusal ? state.refusals : state.errors);
+  if (!is_refusal) state.failures.on_error(FailureStreak::Clock::now());
   constexpr size_t kMaxTextBytes = 512;
   std::string text(status.text(), std::min<size_t>(status.text_size(), kMaxTextBytes));
   std::replace_if(
@@ -209,7 +211,10 @@ class Backend final : public HostAuthBackend {
     };
     std::map<std::string, Counts> all;
     for (const PluginLifecycle& one : lifecycles_)
-      all[one.entry.name] = {one.state->refusals, one.state->errors, {}};
+      all[one.entry.name] = {one.state->refusals,
+                             one.state->errors,
+                             {},
+                             one.state->failures.seconds(FailureStreak::Clock::now())};
     for (const auto& one : counters_) {
       Sink sink;
       (void)one.ask(watchdog_.get(),
@@ -289,6 +294,7 @@ class Backend final : public HostAuthBackend {
         status =
             sink.result ? sink.result->status : Status(Code::kInternal, "answered ok without a principal");
       if (!status.ok()) return failure_of(identity.name, *identity.state, status);
+      identity.state->failures.on_success();
       *out = std::move(sink.result->principal);
       return {};
     }
@@ -380,6 +386,7 @@ class Backend final : public HostAuthBackend {
                                             : asked.plain->authorize(who.info(), view(method_path), used);
       });
       if (!status.ok()) return failure_of(authorizer.name, *authorizer.state, status);
+      authorizer.state->failures.on_success();
     }
     return {};
   }
@@ -456,7 +463,9 @@ class Backend final : public HostAuthBackend {
               result.status = Status(Code::kInvalid, std::string(result.status.text()));
           }
           if (result.status.ok() && request.check) result.status = request.check(result);
-          if (!result.status.ok())
+          if (result.status.ok())
+            from.state->failures.on_success();
+          else
             result = AuthResult::of(failure_of(from.plugin.name, *from.state, result.status));
           request.done(std::move(result));
         });

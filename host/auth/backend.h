@@ -52,6 +52,7 @@ class HostAuthBackend : public AuthBackend {
   struct Counts {
     uint64_t refusals = 0, errors = 0;
     std::map<std::string, uint64_t> own;  // what the plugin exports
+    double failing_seconds = 0;           // see FailureStreak
   };
   virtual std::map<std::string, Counts> counts() const = 0;
 };

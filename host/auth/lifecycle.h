@@ -6,6 +6,7 @@
 
 #include "host/auth/backend.h"
 #include "host/auth/detached_pool.h"
+#include "host/auth/failure_streak.h"
 
 namespace quorate::host {
 
@@ -13,6 +14,7 @@ namespace quorate::host {
 struct PluginState {
   std::atomic<bool> has_thrown{false};  // an exception has escaped from it
   std::atomic<uint64_t> refusals{0}, errors{0}, reloads{0};
+  FailureStreak failures;  // [loop]
 };
 
 class PluginLifecycle {

@@ -67,6 +67,9 @@ void write_auth_counts(const HostAuthBackend& auth, MetricsWriter* out) {
   for (const auto& [name, counts] : all)
     out->counter("quorate_auth_plugin_errors_total", "Calls to a plugin that have failed or timed out.",
                  counts.errors, {{"plugin", name}});
+  for (const auto& [name, counts] : all)
+    out->gauge("quorate_auth_plugin_failing_seconds", "For how long a plugin has had errors and no success.",
+               counts.failing_seconds, {{"plugin", name}});
   for (const auto& [name, counts] : all) {
     for (const auto& [event, value] : counts.own)
       out->counter("quorate_auth_plugin_events_total", "A plugin's own counters.", value,

@@ -175,6 +175,18 @@ TEST_F(Backend, RemembersARefusalIfAskedButNeverAnOutage) {
   EXPECT_EQ(backend_->counts()["a"].errors, 300u);
 }
 
+TEST_F(Backend, OnlyASuccessEndsAStreakOfErrors) {
+  add_directory("a");
+  const auto is_failing = [&] { return backend_->counts()["a"].failing_seconds > 0; };
+  for (int i = 0; i < 2; ++i) login("alice", "wrong");
+  EXPECT_FALSE(is_failing());
+  for (int i = 0; i < 2; ++i) verify("dir:down");
+  login("alice", "wrong");
+  EXPECT_TRUE(is_failing());
+  verify("dir:alice");
+  EXPECT_FALSE(is_failing());
+}
+
 TEST(RefusalCache, IsBoundedInTimeAndSize) {
   RefusalCache cache;
   for (size_t i = 0; i <= RefusalCache::kMaxEntries; ++i)
