@@ -17,6 +17,7 @@ const WAIT_REASONS = new Map([
 ]);
 const WAIT_FOR_MEMORY = ["memory, because a client reads slowly or not at all", "See who asks for much under Clients."];
 const PLUGIN_CALL_SECONDS = 10;
+const PLUGIN_FAILING_SECONDS = 10;
 const CLOCK_SECONDS = 2;
 const RIVAL_MS = 3000;
 const DAY_MS = 86_400_000;
@@ -256,6 +257,12 @@ function* checkAccess(label: string, metrics: Sample[]): Generator<Finding> {
     const age = formatCount(Math.floor(value));
     const problem = `A call to ${labels.plugin ?? ""} on ${label} has been running for ${age} s, so logins may fail.`;
     yield warning("plugin-hangs", problem, "Check the service behind the plugin, or restart the member.");
+  }
+  for (const { labels, value } of named(metrics, "quorate_auth_plugin_failing_seconds")) {
+    if (value < PLUGIN_FAILING_SECONDS) continue;
+    const age = formatCount(Math.floor(value));
+    const problem = `Calls to ${labels.plugin ?? ""} on ${label} have been failing for ${age} s.`;
+    yield warning("plugin-fails", problem, "Check the service behind the plugin; the member's log has the error.");
   }
   if (total(metrics, "quorate_root_password_unused") > 0) {
     const problem = `Authentication is off, although ${label} has ETCD_ROOT_PASSWORD.`;

@@ -20,6 +20,7 @@ export const METRICS = [
   "etcd_server_request_duration_seconds",
   "process_start_time_seconds",
   "quorate_auth_plugin_call_seconds",
+  "quorate_auth_plugin_failing_seconds",
   "quorate_authorizer_inactive",
   "quorate_auto_compaction",
   "quorate_build_info",

@@ -84,10 +84,11 @@ struct Report {
   std::map<std::string, std::pair<double, bool>> prefix_quotas;  // the used share, and whether it is enforced
   uint64_t connections = 0, connection_limit = 0;                // of clients; a limit of 0 is unknown
   uint64_t watch_lag_s = 0;
-  std::map<std::string, uint64_t> longest_wait_s;  // of a call, by reason
-  std::map<std::string, std::string> plugins;      // the version of each; empty: unknown
-  std::map<std::string, uint64_t> plugin_call_s;   // the age of each auth plugin's oldest call
-  std::string peer_transport;                      // the plugin that it calls with; empty: unknown
+  std::map<std::string, uint64_t> longest_wait_s;    // of a call, by reason
+  std::map<std::string, std::string> plugins;        // the version of each; empty: unknown
+  std::map<std::string, uint64_t> plugin_call_s;     // the age of each auth plugin's oldest call
+  std::map<std::string, uint64_t> plugin_failing_s;  // for how long its calls have failed
+  std::string peer_transport;                        // the plugin that it calls with; empty: unknown
   std::optional<uint64_t> leader_priority;
   // From the leader: the voters of higher priority, and why they do not lead.
   struct Preferred {

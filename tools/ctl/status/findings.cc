@@ -20,6 +20,7 @@ constexpr int kQuotaPercent = 85;
 constexpr uint64_t kConnectionPercent = 80;
 constexpr uint64_t kWatchLagSeconds = 10;
 constexpr uint64_t kPluginCallSeconds = 10;
+constexpr uint64_t kPluginFailingSeconds = 10;
 constexpr uint64_t kCallWaitSeconds = 5;
 constexpr double kClockSeconds = 2;  // as in the member's log
 constexpr uint64_t kMaxLag = 5000;
@@ -336,6 +337,15 @@ class Inspection {
              join({"A call to ", printable(plugin), " on ", label, " has been running for ",
                    to_string(seconds),
                    " s, so logins may fail. Check the service behind the plugin, or restart the member."},
+                  ""));
+    }
+    for (const auto& [plugin, seconds] : report.plugin_failing_s) {
+      if (seconds >= kPluginFailingSeconds)
+        warn("plugin-fails", member.id,
+             join({"Calls to ", printable(plugin), " on ", label, " have been failing for ",
+                   to_string(seconds),
+                   " s, so its clients are refused. Check the service behind the plugin; the member's log "
+                   "has the error."},
                   ""));
     }
     if (report.has_unused_root_password)

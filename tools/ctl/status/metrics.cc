@@ -1,5 +1,6 @@
 #include "tools/ctl/status/metrics.h"
 
+#include <algorithm>
 #include <charconv>
 #include <memory>
 
@@ -61,7 +62,7 @@ void add_tls_sample(Sample& sample, TlsReport* tls) {
 struct Page {
   std::string body, error;
   std::optional<Expiry> expiry;
-  bool timed_out = false;
+  bool is_unreachable = false;  // so another protocol would fail as well
 };
 
 // 0 if the certificate's fields lack it.
@@ -119,45 +120,64 @@ Page get(const std::string& endpoint, const client::Address& address, const clie
 
   const CURLcode code = curl.perform();
   if (code != CURLE_OK) page.error = curl.error_text(code);
-  page.timed_out = code == CURLE_OPERATION_TIMEDOUT;
+  page.is_unreachable =
+      code == CURLE_OPERATION_TIMEDOUT || code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST;
   page.expiry = expiry_of_chain(curl.handle());
   return page;
 }
 
-Page fetch_page(const std::string& endpoint, const client::Options& options) {
+bool uses_tls(const std::string& endpoint, const client::Options& options) {
+  const client::Result<client::Address> address = client::parse_endpoint(endpoint, options.tls);
+  return address.ok() && address->tls;
+}
+
+// The samples whose names begin with `prefix`, over gRPC. Needs a login where keys do; etcd lacks this call.
+std::optional<std::string> inspect(const std::string& endpoint, const client::Options& options,
+                                   std::string_view prefix) {
+  const auto connection = client::Connection::open(options_for_endpoint(options, endpoint));
+  quoratepb::MemberRequest request;
+  request.add_metrics(std::string(prefix));
+  quoratepb::MemberResponse response;
+  client::CallOptions call;
+  call.require_leader = false;
+  if (!connection.ok() || !(*connection)->call("/quoratepb.Inspect/Member", request, response, call).ok())
+    return std::nullopt;
+  return response.metrics();
+}
+
+Page fetch_page(const std::string& endpoint, client::Options options) {
   const client::Result<client::Address> address = client::parse_endpoint(endpoint, options.tls);
   Page page;
   if (!address.ok()) {
     page.error = address.status().message;
-  } else {
-    const auto deadline = std::chrono::steady_clock::now() + options.request_timeout;
-    page = get(endpoint, *address, options, CURL_HTTP_VERSION_2TLS);
-    // A member without transport-http speaks only HTTP/2, which a plain connection cannot negotiate.
-    if (!page.error.empty() && !page.timed_out && !address->tls) {
-      client::Options rest = options;
-      rest.request_timeout =
-          std::max(std::chrono::ceil<client::Duration>(deadline - std::chrono::steady_clock::now()),
-                   client::Duration(1));
-      Page second = get(endpoint, *address, rest, CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
-      if (second.error.empty()) page = std::move(second);
-    }
+    return page;
+  }
+  const auto deadline = std::chrono::steady_clock::now() + options.request_timeout;
+  const auto in_time_left = [&]() -> const client::Options& {
+    const auto left = std::chrono::ceil<client::Duration>(deadline - std::chrono::steady_clock::now());
+    options.request_timeout = std::max(left, client::Duration(1));
+    return options;
+  };
+  page = get(endpoint, *address, options, CURL_HTTP_VERSION_2TLS);
+  if (page.error.empty() || page.is_unreachable) return page;
+  // A member without transport-http speaks only HTTP/2, which a plain connection cannot negotiate.
+  if (!address->tls) {
+    Page second = get(endpoint, *address, in_time_left(), CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
+    if (second.error.empty()) return second;
+  }
+  // With --listen-client-http-urls, the client URL serves only gRPC.
+  if (std::optional<std::string> samples = inspect(endpoint, in_time_left(), "")) {
+    page.body = std::move(*samples);
+    page.error.clear();
   }
   return page;
 }
 
 // Where keys need a login, the metrics have the names of quotas. Only root gets the prefixes behind them.
-void resolve_quota_names(const std::string& endpoint, client::Options options, Report* report) {
-  options.endpoints = {endpoint};
-  const client::Result<std::shared_ptr<client::Connection>> connection = client::Connection::open(options);
-  quoratepb::MemberRequest request;
-  request.add_metrics(std::string(telemetry::kQuotaPrefixMetric));
-  quoratepb::MemberResponse response;
-  client::CallOptions call;
-  call.require_leader = false;
-  if (!connection.ok() || !(*connection)->call("/quoratepb.Inspect/Member", request, response, call).ok())
-    return;
+void resolve_quota_names(const std::string& endpoint, const client::Options& options, Report* report) {
+  const std::string samples = inspect(endpoint, options, telemetry::kQuotaPrefixMetric).value_or("");
   decltype(report->prefix_quotas) resolved;
-  for (const std::string& line : split(response.metrics(), '\n')) {
+  for (const std::string& line : split(samples, '\n')) {
     std::optional<Sample> sample = parse_sample(line);
     if (!sample) continue;
     if (const auto quota = report->prefix_quotas.extract(sample->labels["name"]))
@@ -215,6 +235,8 @@ Report parse_metrics(std::string_view text) {
     if (name == "quorate_plugin_info") report.plugins[labels["plugin"]] = labels["version"];
     if (name == "quorate_peer_transport_info") report.peer_transport = labels["plugin"];
     if (name == "quorate_auth_plugin_call_seconds") report.plugin_call_s[labels["plugin"]] = sample->value;
+    if (name == "quorate_auth_plugin_failing_seconds")
+      report.plugin_failing_s[labels["plugin"]] = sample->value;
     if (name == "etcd_debugging_server_alarms" && sample->value != 0)
       report.alarms.insert({to_uint(labels["server_id"], 16).value_or(0), labels["alarm_type"]});
     if (name == "quorate_prefix_quota_used_ratio")
@@ -262,6 +284,14 @@ Report parse_metrics(std::string_view text) {
   report.standby.lag_s = values["quorate_standby_lag_seconds"];
   report.watch_lag_s = values["quorate_watch_lag_seconds"];
   return report;
+}
+
+client::Options options_for_endpoint(client::Options options, const std::string& endpoint) {
+  const auto is_secure = [&](const std::string& other) { return uses_tls(other, options); };
+  if (std::ranges::all_of(options.endpoints, is_secure) && !is_secure(endpoint))
+    options.token = options.user = options.password = options.password_file = "";
+  options.endpoints = {endpoint};
+  return options;
 }
 
 Report fetch_metrics(const std::string& endpoint, const client::Options& options,

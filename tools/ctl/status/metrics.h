@@ -29,9 +29,14 @@ using MetricsFilter = std::function<std::string(std::string_view page)>;
 // Reads Prometheus' text format. Skips malformed lines. The ID is 0 unless the text is a member's.
 Report parse_metrics(std::string_view text);
 
-// [thread-safe] Fetches and reads them, with the TLS settings and the request timeout of `options`. After a
-// failure, the report has `metrics_error`, and may have the expiry of the server's certificate. Without a
-// filter, a quota is listed by its prefix if the user of `options` may see that, and else by its name.
+// `options` for that one endpoint. Credentials that the user sends only over TLS do not follow a member's URL
+// into the clear.
+client::Options options_for_endpoint(client::Options options, const std::string& endpoint);
+
+// [thread-safe] Fetches and reads them, with the TLS settings and the request timeout of `options`. An
+// endpoint that serves no HTTP is asked over gRPC, with the login of `options`. After a failure, the report
+// has `metrics_error`, and may have the expiry of the server's certificate. Without a filter, a quota is
+// listed by its prefix if the user of `options` may see that, and else by its name.
 Report fetch_metrics(const std::string& endpoint, const client::Options& options,
                      const MetricsFilter& filter = {});
 // [thread-safe] The same page as it is. Empty after a failure, which `*error` describes.

@@ -4,7 +4,6 @@
 #include <future>
 #include <thread>
 
-#include "client/internal/address.h"
 #include "client/internal/reason.h"
 #include "host/config/config_file.h"
 #include "inspect.pb.h"
@@ -27,11 +26,6 @@ constexpr size_t kMaxEndpoints = 128;  // each takes threads, and a server suppl
 client::CallOptions within(client::Duration timeout, const SurveyOptions& how) {
   const auto left = std::chrono::duration_cast<client::Duration>(how.deadline - Clock::now());
   return {.timeout = std::min(timeout, std::max(left, client::Duration(1)))};
-}
-
-bool uses_tls(const std::string& endpoint, const client::Options& options) {
-  const client::Result<client::Address> address = client::parse_endpoint(endpoint, options.tls);
-  return address.ok() && address->tls;
 }
 
 // Replaces the password with a token for all members: a learner, or a member without a leader, cannot log
@@ -104,12 +98,7 @@ std::vector<std::string> endpoints_to_ask(const Cluster& cluster, std::vector<st
 class Probe {
  public:
   Probe(const std::string& endpoint, client::Options options, const SurveyOptions& how)
-      : options_(std::move(options)), how_(how) {
-    // A token that the user sends only over TLS must not follow a member's URL into the clear.
-    const auto is_secure = [&](const std::string& other) { return uses_tls(other, options_); };
-    if (std::ranges::all_of(options_.endpoints, is_secure) && !is_secure(endpoint)) options_.token.clear();
-    options_.endpoints = {endpoint};
-  }
+      : options_(options_for_endpoint(std::move(options), endpoint)), how_(how) {}
 
   Report ask() {
     const std::string& endpoint = options_.endpoints[0];
