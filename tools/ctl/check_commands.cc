@@ -6,6 +6,7 @@
 #include <random>
 
 #include "tools/ctl/context.h"
+#include "tools/ctl/long_call.h"
 #include "tools/ctl/status/metrics.h"
 #include "tools/ctl/terminal.h"
 
@@ -93,14 +94,16 @@ class Check {
       request.set_revision(deleted->revision);
       request.set_physical(true);
       print("Compacting with revision " + std::to_string(request.revision()) + "\n");
-      context_.call<pb::CompactionResponse>("KV/Compact", request, slow);
+      pb::CompactionResponse response;
+      check(call_while_alive(context_, arguments_, "KV/Compact", request, response, true));
       print("Compacted with revision " + std::to_string(request.revision()) + "\n");
     }
     if (!arguments_.boolean("auto-defrag")) return;
     for (const std::string& endpoint : context_.endpoints()) {
       print(go_quote(endpoint).insert(0, "Defragmenting ").append("\n"));
-      context_.at(endpoint).call<pb::DefragmentResponse>("Maintenance/Defragment", pb::DefragmentRequest(),
-                                                         slow);
+      pb::DefragmentResponse response;
+      check(call_while_alive(context_.at(endpoint), arguments_, "Maintenance/Defragment",
+                             pb::DefragmentRequest(), response));
       print(go_quote(endpoint).insert(0, "Defragmented ").append("\n"));
     }
   }

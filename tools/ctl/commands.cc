@@ -162,7 +162,9 @@ std::vector<Command> key_commands() {
      "the operators =, !=, < and >. A request is a get, put or del with its arguments and flags.",
      R"(printf '%s\n' 'version("owner") = "0"' '' 'put owner me' '' 'get owner' '' | quoratectl txn)",
      {{"interactive", kBool, "", "Prompt for each section", 'i'}}, txn},
-    {"compaction", "REVISION", 1, 1, "Discard the history before a revision", "", "quoratectl compaction 1200",
+    {"compaction", "REVISION", 1, 1, "Discard the history before a revision",
+     "It waits for as long as the member responds and has a leader, unless --command-timeout is given.",
+     "quoratectl compaction 1200",
      {{"physical", kBool, "", "Wait until the old revisions are removed from storage"}}, compaction},
 
     {"lease", "", 0, 0, "Manage leases, which delete their keys when they expire"},

@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "tools/ctl/context.h"
+#include "tools/ctl/long_call.h"
 #include "tools/ctl/terminal.h"
 
 namespace quorate::ctl {
@@ -267,7 +268,8 @@ int compaction(const Arguments& arguments) {
   pb::CompactionRequest request;
   request.set_revision(*revision);
   request.set_physical(arguments.boolean("physical"));
-  Context(arguments).call<pb::CompactionResponse>("KV/Compact", request);
+  pb::CompactionResponse response;
+  check(call_while_alive(Context(arguments), arguments, "KV/Compact", request, response, true));
   print("compacted revision " + std::to_string(*revision) + "\n");
   return 0;
 }
