@@ -2,13 +2,14 @@
 #include <functional>
 #include <future>
 #include <set>
-#include <stop_token>
 
 #include "api/ids.h"
 #include "client/internal/reason.h"
 #include "host/config/config_urls.h"
 #include "tools/ctl/context.h"
+#include "tools/ctl/long_call.h"
 #include "tools/ctl/member_names.h"
+#include "tools/ctl/members/initial_cluster.h"
 #include "tools/ctl/members/replace.h"
 #include "tools/ctl/private_files.h"
 #include "tools/ctl/terminal.h"
@@ -54,26 +55,6 @@ auto ask_all(const std::vector<std::string>& endpoints, const Ask& ask) {
   for (const std::string& endpoint : endpoints)
     futures.push_back(std::async(std::launch::async, ask, endpoint));
   return futures;
-}
-
-// For work that grows with the data. Unless --command-timeout is given, it may take as long as the member
-// responds to other requests.
-client::Status call_while_alive(const Context& member, const Arguments& arguments, std::string_view method,
-                                const Message& request, Message& response) {
-  if (arguments.given("command-timeout")) return member.try_call(method, request, response);
-  std::stop_source stop;
-  auto future = std::async(std::launch::async, [&] {
-    return member.try_call(method, request, response,
-                           {.timeout = client::kNoTimeout, .stop = stop.get_token()});
-  });
-  while (future.wait_for(std::chrono::milliseconds(250)) != std::future_status::ready) {
-    pb::StatusResponse ignored;
-    client::Status alive = member.try_call("Maintenance/Status", pb::StatusRequest(), ignored);
-    if (alive.code != client::Code::kDeadlineExceeded && alive.code != client::Code::kUnavailable) continue;
-    stop.request_stop();
-    return future.get().ok() ? client::Status() : alive;
-  }
-  return future.get();
 }
 
 // Reports the endpoints that fail, and leaves the last error in `failed`.
@@ -157,6 +138,7 @@ pb::AuthRoleGetResponse get_role(const Context& context, const std::string& name
 
 int member_add(const Arguments& arguments) {
   const std::string& name = arguments.operands[0];
+  members::check_name(name);
   pb::MemberAddRequest request;
   for (const std::string& url : peer_urls(arguments)) request.add_peerurls(url);
   request.set_islearner(arguments.boolean("learner"));

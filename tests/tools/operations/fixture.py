@@ -9,7 +9,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "tests/support/python"))
-from cluster import Cluster, free_ports, wait_until  # noqa: E402, F401
+from cluster import Cluster, Member, free_ports, wait_until  # noqa: E402, F401
 
 BUILD = Path(sys.argv.pop(1)).resolve()
 SECONDS = 60

@@ -1,11 +1,12 @@
 """quoratectl on a cluster whose members change."""
 import json
+import re
 import shutil
 import subprocess
 import time
 import unittest
 
-from fixture import BUILD, SECONDS, Cluster, ClusterTest, wait_until
+from fixture import BUILD, SECONDS, Cluster, ClusterTest, Member, wait_until
 
 JOIN = "--initial-cluster-state=existing"
 
@@ -34,6 +35,30 @@ class Members(ClusterTest):
         url = founder.urls["peer"]
         return self.ctl(f"snapshot restore x.db --data-dir=restored --name=m0 --initial-cluster=m0={url} "
                         f"--initial-advertise-peer-urls={url}")
+
+    def join_as_printed(self, output: str, member: Member) -> None:
+        settings = dict(re.findall(r'(?m)^ETCD_(\w+)="(.*)"$', output))
+        self.cluster.members.append(member)
+        member.start(*(f"--{name.lower().replace('_', '-')}={value}" for name, value in settings.items()))
+        member.wait_for_log()
+
+    def test_a_member_joins_under_a_name_that_is_taken(self) -> None:
+        self.plan(1)
+        self.cluster.flags.append("--enable-v2")
+        self.cluster.__enter__()
+        second, third = Member(self.cluster, "second"), Member(self.cluster, "third")
+        self.join_as_printed(self.ctl(f"member add m0 --peer-urls={second.urls['peer']}"), second)
+        self.environment["ETCDCTL_API"] = "2"
+        self.join_as_printed(self.ctl(f"member add m0 {third.urls['peer']}"), third)
+        del self.environment["ETCDCTL_API"]
+        self.assertEqual(self.ctl("member list").count(", started, m0, "), 3)
+
+    def test_a_name_that_the_settings_cannot_hold_is_refused_before_the_change(self) -> None:
+        self.start(1)
+        url = Member(self.cluster, "new").urls["peer"]
+        for name in ("a,b", f"a={url}"):
+            self.assertIn("--initial-cluster cannot hold", self.ctl(f"member add {name} --peer-urls={url}", code=128))
+        self.assertEqual(len(self.ctl("member list").splitlines()), 1)
 
     def test_status_follows_the_move_of_peers_to_tcp(self):
         m0, m1 = self.start(2)

@@ -10,6 +10,7 @@
 #include "client/internal/reason.h"
 #include "tools/ctl/member_names.h"
 #include "tools/ctl/members/cluster.h"
+#include "tools/ctl/members/initial_cluster.h"
 #include "tools/ctl/members/journal.h"
 #include "tools/ctl/terminal.h"
 
@@ -283,12 +284,11 @@ List promote_when_ready(const Context& context, const std::string& member, uint6
 
 std::string join_settings(const google::protobuf::RepeatedPtrField<pb::Member>& members, uint64_t id,
                           const std::string& name, const std::string& peer_urls) {
-  std::vector<std::string> cluster;
-  for (const pb::Member& member : members) {
-    for (const std::string& url : member.peerurls())
-      cluster.push_back(join({member.id() == id ? name : member.name(), url}, "="));
-  }
-  return "ETCD_NAME=" + go_quote(name) + "\nETCD_INITIAL_CLUSTER=" + go_quote(join(cluster, ",")) +
+  std::vector<Listed> listed;
+  for (const pb::Member& member : members)
+    listed.push_back({hex(member.id()), member.name(), {member.peerurls().begin(), member.peerurls().end()}});
+  return "ETCD_NAME=" + go_quote(name) +
+         "\nETCD_INITIAL_CLUSTER=" + go_quote(initial_cluster(listed, hex(id), name)) +
          "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" + go_quote(peer_urls) +
          "\nETCD_INITIAL_CLUSTER_STATE=\"existing\"";
 }

@@ -10,6 +10,7 @@
 
 #include "tools/ctl/commands.h"
 #include "tools/ctl/endpoints.h"
+#include "tools/ctl/members/initial_cluster.h"
 #include "tools/ctl/terminal.h"
 #include "tools/ctl/text.h"
 #include "tools/ctl/v2/client.h"
@@ -368,15 +369,15 @@ const std::string& check_peer_url(const std::string& url) {
 
 int member_add(const Arguments& arguments) {
   const std::string& name = arguments.operands[0];
+  members::check_name(name);
   const std::string& peer_url = check_peer_url(arguments.operands[1]);
   Client client = connect(arguments);
   const std::string id = client.add_member(peer_url).id;
   print_line({"Added member named ", name, " with ID ", id, " to cluster"});
-  std::vector<std::string> cluster;
-  for (const Member& member : client.members())
-    for (const std::string& url : member.peer_urls)
-      cluster.push_back(join({member.id == id ? name : member.name, url}, "="));
-  print_line({"\nETCD_NAME=", go_quote(name), "\nETCD_INITIAL_CLUSTER=", go_quote(join(cluster, ",")),
+  std::vector<members::Listed> listed;
+  for (const Member& member : client.members()) listed.push_back({member.id, member.name, member.peer_urls});
+  print_line({"\nETCD_NAME=", go_quote(name),
+              "\nETCD_INITIAL_CLUSTER=", go_quote(members::initial_cluster(listed, id, name)),
               "\nETCD_INITIAL_CLUSTER_STATE=\"existing\""});
   return 0;
 }
