@@ -6,6 +6,7 @@
 #include <mutex>
 #include <thread>
 
+#include "client/internal/reason.h"
 #include "quorate/client/concurrency.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/guarded_command.h"
@@ -162,6 +163,27 @@ class BackgroundWatch {
 
 // ---- lock and elect
 
+// Every key below NAME/ has a place in the queue, and one without a lease never leaves it by itself. Looks
+// for such a key once the wait has lasted a second, unless the result is destroyed first.
+std::jthread warn_of_unleased_key(const client::Session& session, const std::string& name) {
+  return std::jthread([&session, name](const std::stop_token& stop) {
+    if (!pause(stop, std::chrono::seconds(1))) return;
+    // With the values, because etcd 3.7 omits the leases from a list of keys.
+    const auto oldest =
+        session.client().get(client::KeyRange::prefix(name + "/"),
+                             {.limit = 100, .sort_by = client::SortBy::kCreateRevision}, {.stop = stop});
+    if (!oldest.ok()) return;
+    for (const client::KeyValue& kv : oldest->kvs) {
+      if (kv.lease == session.lease()) return;
+      if (kv.lease == 0)
+        return print_error(join({"Warning: waiting behind the key ", go_quote(kv.key),
+                                 ", which has no lease and so never expires; delete it, or use a name with "
+                                 "no other keys below it\n"},
+                                ""));
+    }
+  });
+}
+
 // Prints the holder's key and waits for a signal or the loss of the lock.
 int hold(const Context& context, client::Lock& held, std::stop_source& stop) {
   pb::RangeRequest request;
@@ -312,10 +334,29 @@ class Mirror {
 
   void flush() {
     if (pending_.success().empty()) return;
-    destination_.call<pb::TxnResponse>("KV/Txn", pending_, {.timeout = client::kNoTimeout});
-    mirrored_ += pending_.success_size();
+    send(pending_);
     pending_.Clear();
     pending_bytes_ = 0;
+  }
+
+  // No call reports the destination's limits, so a transaction that it refuses is sent in halves.
+  void send(const pb::TxnRequest& txn) {
+    pb::TxnResponse response;
+    const client::Status status =
+        destination_.try_call("KV/Txn", txn, response, {.timeout = client::kNoTimeout});
+    const client::Reason reason = client::reason_of(status);
+    const bool may_be_too_large = status.code == Code::kInvalidArgument ||
+                                  reason == client::Reason::kTooLargeToSend ||
+                                  reason == client::Reason::kTooLargeToReceive;
+    if (may_be_too_large && txn.success_size() > 1) {
+      pb::TxnRequest halves[2];
+      for (int i = 0; i < txn.success_size(); ++i)
+        *halves[2 * i / txn.success_size()].add_success() = txn.success(i);
+      for (const pb::TxnRequest& half : halves) send(half);
+      return;
+    }
+    check(status);
+    mirrored_ += txn.success_size();
   }
 
   const Context source_, destination_;
@@ -354,7 +395,9 @@ int lock(const Arguments& arguments) {
   const SignalHandler signals([&](int) { stop.request_stop(); });
   const client::CallOptions options{.stop = stop.get_token()};
   const auto session = value_of(client::Session::open(client::Client(context.connection()), ttl, options));
+  std::jthread warning = warn_of_unleased_key(session, arguments.operands[0]);
   client::Lock held = value_of(client::Lock::acquire(session, arguments.operands[0], options));
+  warning = {};
   if (command.empty()) return hold(context, held, stop);
   return run_locked(held, command, guarded ? &*guarded : nullptr);
 }
@@ -370,8 +413,10 @@ int elect(const Arguments& arguments) {
   const client::CallOptions options{.stop = stop.get_token()};
   const auto session = value_of(
       client::Session::open(client::Client(context.connection()), std::chrono::seconds(60), options));
+  std::jthread warning = warn_of_unleased_key(session, arguments.operands[0]);
   client::Leadership leadership =
       value_of(client::Leadership::campaign(session, arguments.operands[0], arguments.operands[1], options));
+  warning = {};
   return hold(context, leadership, stop);
 }
 

@@ -50,6 +50,24 @@ class Lock(ClusterTest):
         self.assertRegex(self.assert_stopped(process), "the lock was lost.*--keep-running")
         self.assertEqual(process.returncode, 1)
 
+    def test_a_waiter_names_a_key_in_front_that_has_no_lease(self) -> None:
+        lease = self.ctl("lease grant 600").split()[1]
+        self.ctl(f"put job/holder x --lease={lease}")
+        self.ctl("put job/config x")
+        locker, candidate = self.spawn("lock job -- echo locked"), self.spawn("elect job me")
+        for process in (locker, candidate):
+            self.assertTrue(select.select([process.stdout], [], [], SECONDS)[0], "it waits in silence")
+            self.assertRegex(process.stdout.readline(), '^Warning: .*"job/config", which has no lease')
+        candidate.terminate()
+        self.ctl(f"lease revoke {lease}")
+        self.ctl("del job/config")
+        self.assertEqual(locker.communicate(timeout=SECONDS)[0], "locked\n")
+
+    def test_the_holder_is_not_warned_of_a_key_behind_it(self) -> None:
+        script = f"{BUILD}/bin/quoratectl --endpoints={self.member.urls['client']} put job/result x; sleep 1.5"
+        done = subprocess.run(self.command("--", "sh", "-c", script), capture_output=True, text=True, timeout=SECONDS)
+        self.assertEqual((done.stdout, done.stderr), ("OK\n", ""))
+
     def test_they_are_stopped_if_quoratectl_is_killed(self) -> None:
         process = self.hold()
         process.kill()

@@ -1,0 +1,103 @@
+"""quoratectl against members that are slow, or whose settings are not the defaults."""
+import base64
+import json
+import signal
+import unittest
+
+from fixture import BUILD, Cluster, ClusterTest, free_ports, wait_until
+
+
+def encode(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
+class Compaction(ClusterTest):
+    def start(self, *flags: str) -> None:
+        self.plan(2)
+        self.cluster.flags += flags
+        self.cluster.__enter__()
+        self.ctl("put a 1")
+        del self.environment["ETCDCTL_COMMAND_TIMEOUT"]
+
+    def test_it_waits_while_the_member_is_alive(self) -> None:
+        """A frozen follower stands in for much data."""
+        self.start("--election-timeout=10000")
+        leader, follower = self.leader_and_followers()
+        follower.process.send_signal(signal.SIGSTOP)
+        waiting = self.spawn("compaction --physical 2", [leader])
+        self.assertIn("deadline exceeded", self.ctl("compaction 1 --command-timeout=5500ms", [leader], code=1))
+        follower.process.send_signal(signal.SIGCONT)
+        self.assertEqual(waiting.communicate(timeout=60)[0], "compacted revision 2\n")
+
+    def test_it_gives_up_without_a_leader(self) -> None:
+        self.start("--heartbeat-interval=50", "--election-timeout=500")
+        member, other = self.cluster.members
+        other.kill()
+        wait_until(lambda: "\netcd_server_has_leader 0\n" in member.get("/metrics")[2], "the loss of the leader")
+        self.assertEqual(self.ctl("compaction --physical 2", code=1), "Error: etcdserver: no leader\n")
+
+
+class Mirror(ClusterTest):
+    def test_it_copies_and_follows_within_the_destinations_limits(self) -> None:
+        [source] = self.plan(1)
+        self.cluster.__enter__()
+
+        def write(prefix: str) -> None:
+            puts = [{"request_put": {"key": encode(f"{prefix}{i}"), "value": encode(f"{i:9000}")}} for i in range(100)]
+            source.call("kv/txn", {"success": puts})
+
+        def is_copied() -> bool:
+            self.assertIsNone(mirror.poll(), mirror.returncode and mirror.stdout.read())
+            return self.ctl("get k --prefix", destination.members) == self.ctl("get k --prefix")
+
+        for number, limit in enumerate(["--max-txn-ops=64", "--max-txn-ops=1", "--max-request-bytes=50000"]):
+            with self.subTest(limit), Cluster(f"{BUILD}/bin/quorate", 1, [limit]) as destination:
+                write(f"k{number}/copied/")
+                mirror = self.spawn(f"make-mirror {destination.members[0].urls['client']}")
+                wait_until(is_copied, "the copy", pause=0.2)
+                write(f"k{number}/followed/")
+                wait_until(is_copied, "the change", pause=0.2)
+                mirror.kill()
+
+
+class Status(ClusterTest):
+    def test_it_has_the_metrics_of_a_client_url_without_http(self) -> None:
+        self.plan(1)
+        (self.folder / "limits.toml").write_text('[[quota]]\nprefix = "/app/"\nkeys = 1\n')
+        self.cluster.flags += [f"--listen-client-http-urls=http://127.0.0.1:{free_ports(1)[0]}", "--bcrypt-cost=4",
+                               f"--limits-file={self.folder}/limits.toml"]
+        self.cluster.__enter__()
+        self.ctl("put /app/a 1")
+        self.assertIn("/app/", self.await_findings("prefix-quota"))
+        self.assertNotIn("cannot be fetched", self.ctl("support-bundle bundle.zip --interval=1s"))
+        for line in ("user add root:x", "user grant-role root root", "auth enable"):
+            self.ctl(line)
+        self.assertIn("log in with --user", self.ctl("status", code=1))
+        self.environment["ETCDCTL_USER"] = "root:x"
+        self.assertIn("/app/", self.await_findings("prefix-quota"))
+
+    def test_it_names_a_verifier_whose_calls_all_fail(self) -> None:
+        if not list(BUILD.glob("lib/**/libauth-ldap.so")):
+            self.skipTest("auth-ldap is not built")
+        [member] = self.plan(1)
+        (self.folder / "plugins.toml").write_text(
+            f'[[auth]]\nplugin = "auth-ldap"\n[auth.options]\nurl = "ldaps://127.0.0.1:{free_ports(1)[0]}"\n'
+            'user-dn = "uid={user},dc=test"\nroles.app = "cn=app,dc=test"\n')
+        self.cluster.flags += [f"--plugins={self.folder}/plugins.toml", "--bcrypt-cost=4"]
+        self.cluster.__enter__()
+        for line in ("user add root:x", "user grant-role root root", "auth enable"):
+            self.ctl(line)
+        self.environment["ETCDCTL_USER"] = "root:x"
+        login = json.dumps({"name": "alice", "password": "y"})
+
+        def find_warning() -> list[dict[str, str]]:
+            self.assertNotEqual(member.get("/v3/auth/authenticate", "client", method="POST", body=login)[0], 200)
+            return json.loads(self.ctl("status -w json"))["findings"]
+
+        self.assertEqual(find_warning(), [])
+        wait_until(find_warning, "a finding", seconds=30, pause=1)
+        self.assertIn("Calls to auth-ldap on m0", self.await_findings("plugin-fails"))
+
+
+if __name__ == "__main__":
+    unittest.main()
