@@ -72,7 +72,10 @@ std::string describe(const client::Status& status) {
   } else if (!status.endpoint.empty()) {
     text = "rpc error: code = " + std::string(code_name(status.code)) + " desc = " + text;
     if (status.code == Code::kUnimplemented)
-      text += " (" + status.endpoint + " is a peer URL or an older server)";
+      text += " (" + status.endpoint +
+              (status.message.starts_with("Received http2 header with status")
+                   ? " serves HTTP but no gRPC, as a metrics port does; use a client URL)"
+                   : " is a peer URL or an older server)");
   }
   if (text.find("DNS resolution failed") != text.npos || text.find("errors resolving") != text.npos)
     text += "; check the host name in --endpoints";
