@@ -105,8 +105,19 @@ class Files(ShellTest):
 
     def test_the_steps_that_the_playbook_leaves_out_are_marked(self):
         self.sh("quoratectl setup n1=a n2=b n3=c; quoratectl setup --standby=dr s1=g")
-        self.assertRegex(self.sh("quoratectl setup --revoke=n3"), r"`member remove`.* deploy.yml does neither")
-        self.assertRegex(self.sh("quoratectl setup --primary=dr"), r"only stops and disables .*\n.*save a snapshot")
+        revocation, promotion = self.sh("quoratectl setup --revoke=n3"), self.sh("quoratectl setup --primary=dr")
+        self.assertRegex(revocation, r"`member remove`.* deploy.yml does neither")
+        self.assertRegex(promotion, r"stops and disables the old members. Take the other steps yourself")
+        self.assertNotIn("takes the steps below", revocation + promotion)
+
+    def test_the_playbooks_are_those_of_this_installation(self) -> None:
+        for number, (prefix, form) in enumerate([("local", "{}"), ("my tools", "'{}'")]):
+            playbooks = self.folder.resolve() / prefix / "share/quorate/ansible"
+            self.sh(f"install -D -t '{prefix}/bin' $(command -v quoratectl)")
+            setup = f"'{prefix}/bin/quoratectl' setup"
+            self.assertIn(" /usr/share/quorate/ansible/deploy.yml", self.sh(f"{setup} a{number}=a{number}"))
+            playbooks.mkdir(parents=True)
+            self.assertIn(f" {form.format(playbooks)}/deploy.yml", self.sh(f"{setup} b{number}=b{number}"))
 
     def test_a_record_of_version_1_is_read_and_a_newer_one_is_refused(self):
         self.sh("quoratectl setup x=h; rm -r quorate-cluster/members")

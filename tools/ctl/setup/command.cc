@@ -55,7 +55,7 @@ void add(Directory& directory, const Arguments& arguments, bool is_new) {
   directory.save();
   const auto runs = playbook_runs(directory.record(), request, changes, is_new || request.founds_cluster);
   // The playbooks do not move a member.
-  if (!runs.empty() && !arguments.boolean("move")) explain_playbook(directory, runs, is_new);
+  if (!runs.empty() && !arguments.boolean("move")) explain_playbook(directory, kTakesAllSteps, runs, is_new);
   std::vector<Holder> founders, joiners, clients;
   std::vector<Holder*> reissued;
   for (Holder* holder : directory.record().active()) {
@@ -102,7 +102,9 @@ void revoke(Directory& directory, const std::vector<Holder*>& holders) {
   for (Holder* holder : holders) holder->revoked_at = std::time(nullptr);
   const Changes changes = directory.update_settings();
   directory.revoke(holders);
-  explain_playbook(directory);
+  explain_playbook(directory,
+                   "That delivers the files and settings below to the members and the backup service. Take "
+                   "the other steps yourself.");
   explain_revocation(directory, holders);
   explain_changes(directory, changes);
 }
@@ -115,7 +117,9 @@ void choose_primary(Directory& directory, const std::string& cluster) {
   directory.set_primary(cluster);
   const Changes changes = directory.update_settings();
   directory.save();
-  explain_playbook(directory);
+  explain_playbook(directory,
+                   "That delivers the settings below to the members and the backup service. After the "
+                   "promotion, it also stops and disables the old members. Take the other steps yourself.");
   print_line(
       {"Clients, new members and new standbys now use ", cluster, ". Only `standby promote` promotes it."});
   explain_changes(directory, changes);

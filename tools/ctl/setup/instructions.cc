@@ -1,6 +1,8 @@
 #include "tools/ctl/setup/instructions.h"
 
 #include <algorithm>
+#include <cctype>
+#include <cstring>
 #include <filesystem>
 
 #include "tools/ctl/setup/inventory.h"
@@ -11,6 +13,19 @@ namespace quorate::ctl::setup {
 namespace {
 
 std::string shell_word(const std::string& text) { return "'" + join(split(text, '\''), R"('\'')") + "'"; }
+
+// Those of this installation. The playbooks are a package of their own, so they may be in /usr instead.
+std::string playbook_folder() {
+  std::error_code error;
+  const std::filesystem::path prefix =
+      std::filesystem::read_symlink("/proc/self/exe", error).parent_path().parent_path();
+  const std::string folder = prefix / "share/quorate/ansible";
+  if (error || !std::filesystem::is_directory(folder, error)) return "/usr/share/quorate/ansible";
+  const auto is_plain = [](unsigned char c) {
+    return std::isalnum(c) != 0 || std::strchr("/._-", c) != nullptr;
+  };
+  return std::ranges::all_of(folder, is_plain) ? folder : shell_word(folder);
+}
 
 void print_member_install(const std::string& files) {
   print_line({"  install -D -m 640 -g quorate -t ", kMemberFolder, " ", files});
@@ -171,7 +186,6 @@ void explain_retirement(const Record& record, const std::string& cluster) {
   const std::vector<Holder> members = record.members(cluster);
   if (members.empty()) return;
   print(
-      "Of the following steps, deploy.yml only stops and disables the old members.\n"
       "After the promotion, save a snapshot and keep it. A backup agent pauses for a minute when it moves to "
       "another cluster, and only "
       "this snapshot has the revisions of that time:\n  quoratectl snapshot save promotion.db\n");
@@ -186,16 +200,15 @@ void explain_retirement(const Record& record, const std::string& cluster) {
        job_of(cluster)});
 }
 
-void explain_playbook(const Directory& directory, const std::vector<std::string>& runs, bool needs_package) {
+void explain_playbook(const Directory& directory, const std::string& effect,
+                      const std::vector<std::string>& runs, bool needs_package) {
   const std::string inventory = directory.path() + "/" + kInventoryFolder;
   print_line({"With Ansible (docs/operate/playbooks.md), ",
               needs_package ? "name the package in " + inventory + "/" + kVariablesFile + ", and " : "",
               "run:"});
   for (const std::string& run : runs)
-    print_line({"  ansible-playbook -i ", shell_word(inventory), " /usr/share/quorate/ansible/", run});
-  print(
-      "That takes the steps below for the members and the backup service, but none for clients or "
-      "Prometheus.\n");
+    print_line({"  ansible-playbook -i ", shell_word(inventory), " ", playbook_folder(), "/", run});
+  print_line({effect});
 }
 
 void explain_revocation(const Directory& directory, const std::vector<Holder*>& holders) {

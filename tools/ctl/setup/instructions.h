@@ -22,9 +22,12 @@ void explain_changes(const Directory& directory, const Changes& changes);
 void explain_rules(const Directory& directory, bool is_first_call);
 // For the source of a standby that has become the primary.
 void explain_retirement(const Record& record, const std::string& cluster);
-// It comes before the manual steps. Each of `runs` is a playbook's file name and its arguments.
-void explain_playbook(const Directory& directory, const std::vector<std::string>& runs = {"deploy.yml"},
-                      bool needs_package = false);
+inline constexpr char kTakesAllSteps[] =
+    "That takes the steps below for the members and the backup service, but none for clients or Prometheus.";
+// It comes before the manual steps, and `effect` says which of them it takes. Each of `runs` is a playbook's
+// file name and its arguments.
+void explain_playbook(const Directory& directory, const std::string& effect = kTakesAllSteps,
+                      const std::vector<std::string>& runs = {"deploy.yml"}, bool needs_package = false);
 void explain_revocation(const Directory& directory, const std::vector<Holder*>& holders);
 
 }  // namespace quorate::ctl::setup
