@@ -149,7 +149,7 @@ class Contender final : public Work<Contender> {
         campaigns_(value.has_value()),
         value_(value.value_or("")) {
     lease_ = lease;
-    call_->flow().charge(call_->message().size() + name_.size());
+    call_->flow().charge(call_->message().size() + 2 * name_.size());  // key_, and the watch of it
   }
   ~Contender() { cancel_watches(); }
   void start() {
@@ -269,9 +269,11 @@ class Contender final : public Work<Contender> {
   // Until that key or its own is gone. Both were there at that revision.
   void wait_for(std::string_view key, int64_t revision) {
     call_->release_slot();  // who is before this one may have to leave on the same connection
-    watches_ = {watch_deletion(key, revision), watch_deletion(key_, revision)};
+    // Each watch on the connection raises its limit of calls, so only one is. The call pays for its own key.
+    watches_ = {watch_deletion(key, revision, call_->connection()), watch_deletion(key_, revision, nullptr)};
   }
-  plugin::Ref<OwnCall> watch_deletion(std::string_view key, int64_t revision) {
+  plugin::Ref<OwnCall> watch_deletion(std::string_view key, int64_t revision,
+                                      plugin::Connection* connection) {
     wire::Arena arena;
     api::WatchCreateRequest create{.key = key, .start_revision = revision + 1};
     create.filters.push_back(arena, api::WatchCreateRequest::FilterType::kNoPut);
@@ -285,7 +287,7 @@ class Contender final : public Work<Contender> {
                            [weak = weak_from_this()](const api::RpcError& error) {
                              if (const auto self = weak.lock()) self->fail(error.text);
                            }},
-                          {call_->connection(), nullptr});
+                          {connection, nullptr});
   }
   // That it was created, deleted, or ended, because it fell behind: to look again is always right.
   void heard(const plugin::Buffer& message) {
