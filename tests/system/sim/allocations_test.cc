@@ -20,11 +20,13 @@ class Allocations : public testing::Test {
 
   // The least of many calls, since queues and tables grow now and then.
   template <typename Request>
-  Allocated least_of(std::string_view method, const Request& request) {
+  Allocated least_of(std::string_view method, const Request& request, bool half_closes = true) {
     Allocated least{UINT64_MAX, UINT64_MAX};
     for (int i = 0; i < 50; ++i) {
       const Allocated before = allocated;
-      const auto call = rig.call(method, request);
+      const auto call = rig.open(method);
+      half_closes ? call->ask(request) : call->send(request);
+      rig.executor.run_until_idle();
       least.blocks = std::min(least.blocks, allocated.blocks - before.blocks);
       least.bytes = std::min(least.bytes, allocated.bytes - before.bytes);
       EXPECT_EQ(call->messages.size(), 1u) << call->text;
@@ -54,7 +56,7 @@ TEST_F(Allocations, OfAWatch) {
   const api::WatchCreateRequest create{.key = "key"};
   api::WatchRequest request;
   request.set_create_request(&create);
-  const Allocated least = least_of("/etcdserverpb.Watch/Watch", request);
+  const Allocated least = least_of("/etcdserverpb.Watch/Watch", request, false);
   EXPECT_LE(least.blocks, 12u);
   EXPECT_LE(least.bytes, 929u);
 }
