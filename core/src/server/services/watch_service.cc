@@ -13,6 +13,8 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
       : StreamCall(call),
         account_(plugin::Ref<flow::Account>::share(flow::account_of(call.info.connection))),
         stream_(std::make_unique<watch::Stream>(call.context.hub().stream_parts(), *this)) {}
+  // If the call has not ended. The stream calls on_watch_closed(), which needs the other members.
+  ~WatchCall() { stream_.reset(); }
 
   void on_request(plugin::Buffer message) override {
     if (ended()) return;
@@ -114,7 +116,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   uint64_t max_replay_bytes() override { return context().load().max_replay_bytes(*this); }
   void on_watch_closed(std::string_view key) override {
     context().load().close_watch(key, owner_);
-    if (ended() || !is_half_closed()) return;
+    if (stream_ == nullptr || !is_half_closed()) return;
     // The watch's last response is still to be sent.
     context().runtime().executor->defer(
         context().scope().guard([this, self = plugin::Ref<StreamCall>::share(this)] { finish_if_unused(); }));
