@@ -13,6 +13,7 @@
 #include <optional>
 
 #include "host/loader/loader_file.h"
+#include "host/loader/loader_origin.h"
 #include "host/loader/loader_trial.h"
 #include "host/log/crash_report.h"
 #include "quorate/plugin/options.h"
@@ -28,7 +29,10 @@ using plugin::Status;
 // must not be closed either: its number is part of the name that the dynamic linker knows the library by, and
 // a later plugin that got the same number would be answered with this library.
 struct Kept {
+  std::string name_to_load() const { return (stub.get() < 0 ? file : stub).proc_path(); }
+
   OpenFile file;
+  OpenFile stub;  // of loader_origin.h, or none
   boost::dll::shared_library library;
   LoadedPlugin plugin;
 };
@@ -103,15 +107,19 @@ std::string linker_text(const std::string& what, const OpenFile& file, const std
   return text;
 }
 
-// Whether it is whole: by its checksum, or, where it was built without one, by trying. The run-time libraries
-// of sanitizers are not made for a fork beside other threads.
-Status check_whole(const std::string& path, const OpenFile& file, plugin::HostServices* host,
-                   plugin::View<plugin::Option> options) {
+// Whether it is whole: by its pin, by its checksum, or, where it was built without one, by trying. A trial
+// runs its libraries too, so those are checked before. The run-time libraries of sanitizers are not made for
+// a fork beside other threads.
+Status check_whole_and_libraries(Kept* next, plugin::HostServices* host,
+                                 plugin::View<plugin::Option> options) {
+  const std::string& path = next->plugin.path;
+  const bool is_pinned = !next->plugin.sha256.empty();
   Contents contents;
-  Status status = read_contents(path, file.get(), &contents);
+  Status status = is_pinned ? Status() : read_contents(path, next->file.get(), &contents);
   if (status.ok()) status = compare_checksum(path, contents);
-  if (!status.ok() || contents.sealed || plugin::this_sanitizer()[0] != 0) return status;
-  const std::string end = try_to_load(file.proc_path(), host, options);
+  if (status.ok()) status = make_origin_stub(path, next->file, &next->stub);
+  if (!status.ok() || is_pinned || contents.sealed || plugin::this_sanitizer()[0] != 0) return status;
+  const std::string end = try_to_load(next->name_to_load(), host, options);
   return end.empty() ? status : refuse(Refusal::kCrashes, path, {end});
 }
 
@@ -253,15 +261,15 @@ Status Loader::load(const PluginRequest& request, const LoadedPlugin** out, size
   status = check_build(path, loaded.info);
   const std::vector<plugin::Option> options = view_of(request);
   if (status.ok()) status = check_lists(path, loaded.info, options, wrong_option);
-  if (status.ok() && request.sha256.empty())
-    status = check_whole(path, next->file, request.host != nullptr ? request.host : host_,
-                         {options.data(), options.size()});
+  if (status.ok())
+    status = check_whole_and_libraries(next.get(), request.host != nullptr ? request.host : host_,
+                                       {options.data(), options.size()});
   if (!status.ok()) return status;
 
   if (before_dlopen != nullptr) before_dlopen(before_dlopen_argument);
   try {
     namespace mode = boost::dll::load_mode;
-    next->library.load(next->file.proc_path(), mode::rtld_now | mode::rtld_local);
+    next->library.load(next->name_to_load(), mode::rtld_now | mode::rtld_local);
   } catch (const std::exception& e) {
     return refuse(Refusal::kCannotLoad, path, {linker_text(e.what(), next->file, path)});
   }

@@ -10,7 +10,8 @@
 //
 // What was checked is what runs: the file is opened once, and both the descriptor and dlopen read that inode.
 // It is copied first into memory that nobody can change (always if pinned, else see prefer_sealed_copy()), so
-// that a write to the file does no harm. A library is never unloaded. Not thread-safe: for start-up.
+// that a write to the file does no harm. Libraries that it finds by $ORIGIN get only the checks of owners and
+// permissions (loader_origin.h). A library is never unloaded. Not thread-safe: for start-up.
 #pragma once
 
 #include <map>

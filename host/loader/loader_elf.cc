@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <sstream>
 #include <vector>
 
 #include "quorate/plugin/crc32c.h"
@@ -24,7 +25,39 @@ class ElfFile {
   ElfFile(const std::string& path, int fd) : path_(path), fd_(fd) {}
 
   // Before everything else.
-  Status open() { return read_header(); }
+  Status open() {
+    const Status status = read_header();
+    return status.ok() ? check_sections() : status;
+  }
+
+  // Needs no open(): a library need not have sections.
+  Status dependencies(Dependencies* out) {
+    std::vector<Elf64_Phdr> segments;
+    std::vector<Elf64_Dyn> entries;
+    Status status = read_header();
+    if (status.ok()) status = read_segments(&segments);
+    if (status.ok()) status = read_dynamic(segments, &entries);
+    if (!status.ok()) return status;
+    out->header = header_;
+    uint64_t strings = size_, bytes = 0;
+    for (const Elf64_Dyn& entry : entries) {
+      if (entry.d_tag == DT_STRTAB) strings = offset_of(entry.d_un.d_ptr, segments);
+      if (entry.d_tag == DT_RUNPATH) out->is_inherited = false;
+    }
+    for (const Elf64_Dyn& entry : entries) {
+      if (entry.d_tag != DT_NEEDED && entry.d_tag != (out->is_inherited ? DT_RPATH : DT_RUNPATH)) continue;
+      std::string text;
+      status = read_text(strings + std::min(entry.d_un.d_val, size_), &text);
+      if (!status.ok()) return status;
+      if ((bytes += text.size()) > kMostNames) return damaged("the names of its libraries are too long");
+      if (entry.d_tag == DT_NEEDED) {
+        out->libraries.push_back(std::move(text));
+        continue;
+      }
+      for (std::istringstream list(text); std::getline(list, text, ':');) out->run_path.push_back(text);
+    }
+    return {};
+  }
 
   // *found: whether there is a section of that name. Its range lies within the file.
   Status find_section(const std::string& name, Elf64_Shdr* out, bool* found) {
@@ -51,16 +84,13 @@ class ElfFile {
 
   // Of all segments that are mapped, in their order.
   Status checksum(uint32_t* out) {
-    if (header_.e_phentsize != sizeof(Elf64_Phdr) ||
-        !is_inside(header_.e_phoff, uint64_t{header_.e_phnum} * sizeof(Elf64_Phdr)))
-      return damaged("the table of segments is not within the file");
+    std::vector<Elf64_Phdr> segments;
+    Status status = read_segments(&segments);
+    if (!status.ok()) return status;
     uint64_t total = 0;
     *out = 0;
-    for (uint32_t i = 0; i < header_.e_phnum; ++i) {
-      Elf64_Phdr segment{};
-      Status status = read(header_.e_phoff + uint64_t{i} * sizeof segment, &segment, sizeof segment,
-                           "the table of segments");
-      if (!status.ok()) return status;
+    for (size_t i = 0; i < segments.size(); ++i) {
+      const Elf64_Phdr& segment = segments[i];
       if (segment.p_type != PT_LOAD) continue;
       if (!is_inside(segment.p_offset, segment.p_filesz))
         return damaged("segment " + std::to_string(i) + " is not within the file");
@@ -115,11 +145,52 @@ class ElfFile {
     if (header_.e_ident[EI_CLASS] != ELFCLASS64 || header_.e_ident[EI_DATA] != ELFDATA2LSB ||
         header_.e_type != ET_DYN)
       return refuse(Refusal::kNotElf, path_);
+    return {};
+  }
+
+  Status check_sections() {
     if (header_.e_shnum == 0 || header_.e_shoff == 0) return refuse(Refusal::kNoDescriptor, path_);
     if (header_.e_shentsize != sizeof(Elf64_Shdr) ||
         !is_inside(header_.e_shoff, uint64_t{header_.e_shnum} * sizeof(Elf64_Shdr)) ||
         header_.e_shstrndx >= header_.e_shnum)
       return damaged("the table of sections is not within the file");
+    return {};
+  }
+
+  Status read_segments(std::vector<Elf64_Phdr>* out) {
+    const uint64_t bytes = uint64_t{header_.e_phnum} * sizeof(Elf64_Phdr);
+    if (header_.e_phentsize != sizeof(Elf64_Phdr) || !is_inside(header_.e_phoff, bytes))
+      return damaged("the table of segments is not within the file");
+    out->resize(header_.e_phnum);
+    return read(header_.e_phoff, out->data(), bytes, "the table of segments");
+  }
+
+  // Where the file has what is mapped at `address`; its size if nowhere.
+  uint64_t offset_of(uint64_t address, const std::vector<Elf64_Phdr>& segments) const {
+    for (const Elf64_Phdr& segment : segments)
+      if (segment.p_type == PT_LOAD && address - segment.p_vaddr < segment.p_filesz)
+        return std::min(segment.p_offset + (address - segment.p_vaddr), size_);
+    return size_;
+  }
+
+  Status read_dynamic(const std::vector<Elf64_Phdr>& segments, std::vector<Elf64_Dyn>* out) {
+    const auto dynamic = std::ranges::find(segments, PT_DYNAMIC, &Elf64_Phdr::p_type);
+    if (dynamic == segments.end()) return {};
+    out->resize(std::min(dynamic->p_filesz, kMostNames) / sizeof(Elf64_Dyn));
+    Status status = read(offset_of(dynamic->p_vaddr, segments), out->data(), out->size() * sizeof(Elf64_Dyn),
+                         "the dynamic section");
+    out->erase(std::ranges::find(*out, DT_NULL, &Elf64_Dyn::d_tag), out->end());
+    return status;
+  }
+
+  Status read_text(uint64_t offset, std::string* out) {
+    constexpr char kWhat[] = "a name in the dynamic section";
+    out->resize(std::min<uint64_t>(size_ - std::min(offset, size_), 1 << 16));
+    if (Status status = read(offset, out->data(), out->size(), kWhat); !status.ok()) return status;
+    const size_t end = out->find('\0');
+    if (end == std::string::npos) return damaged(kWhat);
+    out->resize(end);
+    out->shrink_to_fit();
     return {};
   }
 
@@ -225,6 +296,10 @@ Status read_contents(const std::string& path, int fd, Contents* out) {
   status = elf.read(section.sh_offset, &sealed, sizeof sealed, "the checksum");
   out->sealed = sealed;
   return status;
+}
+
+Status read_dependencies(const std::string& path, int fd, Dependencies* out) {
+  return ElfFile(path, fd).dependencies(out);
 }
 
 Status compare_checksum(const std::string& path, const Contents& contents) {

@@ -1,10 +1,13 @@
 // Reads a plugin's descriptor from its ELF file, without running anything of it, and tells whether the file
 // is whole. The file is hostile: every offset is checked against its size, and nothing is allocated by a
-// length that it states, beyond 1 MiB of section names.
+// length that it states, beyond 1 MiB of section names and as much of dependencies.
 #pragma once
+
+#include <elf.h>
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "host/loader/loader_refusals.h"
 #include "quorate/plugin/abi.h"
@@ -41,5 +44,15 @@ struct Contents {
 plugin::Status read_contents(const std::string& path, int fd, Contents* out);
 // Refuses one that has a checksum, and another one (kWrongChecksum).
 plugin::Status compare_checksum(const std::string& path, const Contents& contents);
+
+// What the dynamic linker loads with a library, and where it looks.
+struct Dependencies {
+  Elf64_Ehdr header{};
+  std::vector<std::string> libraries;  // DT_NEEDED
+  std::vector<std::string> run_path;   // the entries of DT_RUNPATH, or else of DT_RPATH
+  bool is_inherited = true;            // it has no DT_RUNPATH, so the run path also serves those libraries
+};
+// Of any shared library.
+plugin::Status read_dependencies(const std::string& path, int fd, Dependencies* out);
 
 }  // namespace quorate::host

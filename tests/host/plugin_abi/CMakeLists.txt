@@ -19,6 +19,25 @@ foreach(name storage-unresolved storage-library)
   list(APPEND fixtures ${name})
 endforeach()
 
+# The test puts the two libraries into ../deps. Like Go's and Rust's, they have no SONAME. With RPATH, the outer one
+# inherits the plugin's run path, and with RUNPATH it needs its own.
+add_library(fixture-inner SHARED fixtures/library.cc)
+set_target_properties(fixture-inner PROPERTIES
+  NO_SONAME ON LIBRARY_OUTPUT_DIRECTORY ${folder} CXX_VISIBILITY_PRESET default)
+foreach(tag rpath runpath)
+  add_library(fixture-${tag} SHARED fixtures/outer_library.cc)
+  target_link_libraries(fixture-${tag} PRIVATE fixture-inner)
+  set_target_properties(fixture-${tag} PROPERTIES
+    NO_SONAME ON SKIP_BUILD_RPATH ON LIBRARY_OUTPUT_DIRECTORY ${folder} CXX_VISIBILITY_PRESET default)
+  quorate_add_plugin(storage-${tag} NO_INSTALL OUTPUT_DIRECTORY ${folder}
+    SOURCES fixtures/origin.cc LIBRARIES fixture-${tag})
+  set_target_properties(storage-${tag} PROPERTIES INSTALL_RPATH "/absent;$ORIGIN/../deps")
+  list(APPEND fixtures storage-${tag})
+endforeach()
+target_link_options(storage-rpath PRIVATE -Wl,--disable-new-dtags)
+target_link_options(storage-runpath PRIVATE -Wl,--enable-new-dtags)
+target_link_options(fixture-runpath PRIVATE "LINKER:--enable-new-dtags,-rpath,$ORIGIN")
+
 # The plugin guide's template. Whoever follows the guide in this tree has a target of the plugin's name.
 quorate_add_plugin(guide-storage-map NO_INSTALL OUTPUT_DIRECTORY ${folder}
   SOURCES ${PROJECT_SOURCE_DIR}/docs/examples/storage-plugin/plugin.cc)

@@ -69,6 +69,8 @@ void run(std::string_view input) {
   plugin::Status status = host::read_descriptor("plugin.so", fd, &info);
   host::Contents contents;
   (void)host::read_contents("plugin.so", fd, &contents);
+  host::Dependencies needs;
+  (void)host::read_dependencies("plugin.so", fd, &needs);
   close(fd);
   if (!status.ok()) {
     EXPECT_NE(std::string_view(status.text()).find("plugin.so"), std::string_view::npos) << status.text();
