@@ -30,6 +30,12 @@ class Recheck : public AuthTest {
     EXPECT_EQ(as(who, Id::kLock, api::LockRequest{.name = "lock", .lease = 2}), "no response");
     return last;
   }
+  size_t times_logged(const std::string& text) {
+    const std::string log = rig.logs();
+    size_t count = 0;
+    for (size_t at = log.find(text); at != log.npos; at = log.find(text, at + 1)) ++count;
+    return count;
+  }
   void change_policy(decltype(FakeAuth::denies) denies) {
     backend().denies = std::move(denies);
     ++backend().policy;
@@ -78,6 +84,22 @@ TEST_F(Recheck, AnOutageExtendsStreamsByAMinute) {
   EXPECT_PRED2(has, events->text, "cannot verify");
   EXPECT_TRUE(renewals->ended);
   EXPECT_FALSE(recovers->ended);
+}
+
+TEST_F(Recheck, TheLogSaysWhyStreamsHaveEndedOnceASecond) {
+  const CallRef first = watching("ann"), second = watching("bob");
+  backend().refusal = plugin::Code::kIo;
+  const auto tokens = std::exchange(backend().tokens, {});
+  rig.time.run_for(72 * kSecond);
+  ASSERT_TRUE(first->ended && second->ended);
+  EXPECT_EQ(times_logged("ended the streams of an auth token"), 1u);
+  EXPECT_EQ(times_logged(R"("reason":"io","suppressed":0)"), 1u);
+  backend().tokens = tokens;
+  const CallRef revoked = watching("ann");
+  backend().refusal = plugin::Code::kInvalid;
+  backend().tokens.clear();
+  rig.time.run_for(11 * kSecond);
+  EXPECT_EQ(times_logged(R"("reason":"invalid","suppressed":1)"), 1u);
 }
 
 TEST_F(Recheck, ANewPolicyEndsWhatItDeniesOrCannotDecide) {

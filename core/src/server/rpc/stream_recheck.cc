@@ -6,6 +6,7 @@
 #include "base/durations.h"
 #include "quorate/plugin/auth_revocation.h"
 #include "server/rpc/service_context.h"
+#include "telemetry/log.h"
 
 namespace quorate::server {
 namespace {
@@ -86,9 +87,11 @@ void StreamRecheck::check_token(Tokens::iterator entry) {
     token.is_pending = true;
     due_.push_back(entry);
   }
-  if (now >= token.give_up_ns)
+  if (now >= token.give_up_ns) {
+    log_ending(token);
     end_calls(token,
               {api::GrpcCode::kUnavailable, "etcdserver: cannot verify the token again; call again later"});
+  }
 }
 
 void StreamRecheck::verify_due() {
@@ -105,7 +108,9 @@ void StreamRecheck::verify_due() {
       token.due_ns = env_.now_ns() + kSecond;
       const bool is_refused =
           status.code() == plugin::Code::kInvalid || status.code() == plugin::Code::kNotFound;
+      token.failure = status.text_size() != 0 ? status.text() : plugin::code_name(status.code());
       if (status.ok()) accept(token, principal);
+      if (is_refused) log_ending(token);
       if (is_refused) end_calls(token, api::rpc_error(api::Error::kInvalidAuthToken));
       verify_due();
     };
@@ -122,6 +127,7 @@ void StreamRecheck::accept(Token& token, const Principal& principal) {
   const uint64_t unix_ns = env_.runtime.executor->clock().unix_ns(), unix_s = unix_ns / kSecond;
   const uint64_t expires_s = std::clamp(principal.expires_unix_s, unix_s + 1, unix_s + kMaxSeconds);
   token.due_ns = env_.now_ns() + (expires_s * kSecond - unix_ns);
+  token.failure.clear();
   token.give_up_ns = token.due_ns + plugin::kRecheckGraceSeconds * kSecond;
 }
 
@@ -130,6 +136,20 @@ void StreamRecheck::end_calls(Token& token, const api::RpcError& error) {
   for (plugin::Ref<Call>& call : std::exchange(token.calls, {}))
     visits_.push_front({std::move(call), shared});
   schedule_visits();
+}
+
+// One line a second at most, since an outage ends the streams of all tokens.
+void StreamRecheck::log_ending(const Token& token) {
+  if (token.calls.empty()) return;
+  if (env_.now_ns() < next_warning_ns_) {
+    ++suppressed_warnings_;
+    return;
+  }
+  next_warning_ns_ = env_.now_ns() + kSecond;
+  log_warn(env_.runtime.log, "ended the streams of an auth token",
+           {{"remote", token.calls.front()->remote()},
+            {"reason", token.failure.empty() ? "it was not verified again in time" : token.failure},
+            {"suppressed", std::exchange(suppressed_warnings_, 0)}});
 }
 
 void StreamRecheck::check_policy() {

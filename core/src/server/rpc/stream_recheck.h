@@ -32,6 +32,7 @@ class StreamRecheck {
     Principal principal;
     std::vector<plugin::Ref<Call>> calls;
     uint64_t due_ns = 0, give_up_ns = 0;
+    std::string failure;      // of its last verification; empty after a success
     bool is_pending = false;  // it is queued, or being verified
     bool was_found = false;   // a simple token, in this member's table
   };
@@ -46,6 +47,7 @@ class StreamRecheck {
   void verify_due();
   void accept(Token& token, const Principal& principal);
   void end_calls(Token& token, const api::RpcError& error);
+  void log_ending(const Token& token);
   void check_policy();
   void schedule_visits();
   void make_visits();
@@ -60,6 +62,7 @@ class StreamRecheck {
   std::deque<Visit> visits_;
   bool is_scheduled_ = false;
   uint64_t policy_version_ = 0;
+  uint64_t next_warning_ns_ = 0, suppressed_warnings_ = 0;
   Scope scope_;
 };
 
