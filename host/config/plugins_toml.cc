@@ -1,6 +1,7 @@
 #include "host/config/plugins_toml.h"
 
 #include <algorithm>
+#include <cctype>
 #include <filesystem>
 #include <set>
 #include <sstream>
@@ -39,17 +40,27 @@ std::string options_advice(const std::string& section) {
   return "an option of the plugin belongs below [" + section + ".options]";
 }
 
-std::string spelling_advice(Kind kind, const std::string& given) {
+constexpr char kTransportsAdvice[] =
+    "a list of transports replaces the default, so also list transport-grpc and transport-http";
+
+// For [transport.options] or [auth.options] without their entry, and for single brackets.
+std::string list_advice(const std::string& section) {
+  return "is not a list of tables: begin each entry with [[" + section + "]] and its plugin";
+}
+
+std::string spelling_advice(Kind kind, std::string given) {
+  for (char& c : given) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   Kind other{};
   std::string name;
-  if (split_plugin_name(given, &other, &name))
+  const bool has_kind = split_plugin_name(given, &other, &name);
+  if (has_kind && other != kind)
     return std::string("; it belongs in ") +
            (other == Kind::kStorage ? "[storage]" : std::string("[[") + plugin::kind_name(other) + "]]");
   if (given.find_first_of("/.") != std::string::npos) return "; a library's file belongs in the key path";
-  // The kind may be there already, with a capital or behind "lib".
-  if (given.find(plugin::kind_name(kind) + 1) != std::string::npos)
+  // The kind may be there already, as behind "lib".
+  if (!has_kind && given.find(plugin::kind_name(kind)) != std::string::npos)
     return "; `quorate plugin list --all` prints the names";
-  return "; write plugin = " + in_quotes(full_plugin_name(kind, given));
+  return "; write plugin = " + in_quotes(has_kind ? given : full_plugin_name(kind, given));
 }
 
 class Reader : TomlReader {
@@ -75,6 +86,11 @@ class Reader : TomlReader {
             check_keys(table, "storage.", {"plugin", "path", "sha256", "options"}, options_advice("storage"));
         !s.ok())
       return s;
+    if (table.size() == 1 && table.contains("options")) {  // of the default engine
+      out_->storage.where = place(table.get("options")->source());
+      out_->storage.request.config_folder = folder();
+      return read_all_options(table, "storage", &out_->storage);
+    }
     out_->storage = {};
     return read_plugin(table, "storage", Kind::kStorage, &out_->storage);
   }
@@ -83,7 +99,7 @@ class Reader : TomlReader {
     const toml::node* node = root.get("transport");
     if (node == nullptr) return {};
     if (!node->is_array_of_tables())
-      return wrong(*node, "transport", "is not a list of tables: [[transport]]");
+      return wrong(*node, "transport", list_advice("transport") + "; " + kTransportsAdvice);
     out_->transports.clear();
     for (const toml::node& item : *node->as_array()) {
       const toml::table& table = *item.as_table();
@@ -107,7 +123,7 @@ class Reader : TomlReader {
   Status read_auth(const toml::table& root) {
     const toml::node* node = root.get("auth");
     if (node == nullptr) return {};
-    if (!node->is_array_of_tables()) return wrong(*node, "auth", "is not a list of tables: [[auth]]");
+    if (!node->is_array_of_tables()) return wrong(*node, "auth", list_advice("auth"));
     std::vector<PluginChoice> listed;
     const auto is_listed = [&listed](const PluginChoice& choice) {
       return std::any_of(listed.begin(), listed.end(), [&](const PluginChoice& other) {
@@ -137,7 +153,8 @@ class Reader : TomlReader {
     PluginRequest& request = choice->request;
     std::string full;
     if (Status s = read_text(table, section, "plugin", &full); !s.ok()) return s;
-    if (full.empty()) return wrong(table, section + ".plugin", "is missing");
+    if (full.empty())
+      return wrong(table, section + ".plugin", "is missing; add plugin = " + in_quotes(section + "-NAME"));
     choice->where = place(table.get("plugin")->source());
     request.kind = kind;
     Kind named{};
@@ -146,15 +163,26 @@ class Reader : TomlReader {
                    in_quotes(full) + " is not of the form " + plugin::kind_name(kind) + "-NAME" +
                        spelling_advice(kind, full));
     if (Status s = read_text(table, section, "path", &request.path); !s.ok()) return s;
-    // A file beside this one, wherever the process was started.
-    const std::filesystem::path folder = std::filesystem::absolute(file_).parent_path();
-    request.config_folder = folder;
-    if (!request.path.empty()) request.path = (folder / request.path).lexically_normal().string();
-    if (Status s = read_text(table, section, "sha256", &request.sha256); !s.ok()) return s;
-    bool is_hash = request.sha256.empty() ||
-                   (request.sha256.size() == 64 &&
-                    request.sha256.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos);
-    if (!is_hash) return wrong(*table.get("sha256"), section + ".sha256", "is not 64 hexadecimal digits");
+    request.config_folder = folder();
+    if (!request.path.empty()) request.path = (folder() / request.path).lexically_normal().string();
+    if (Status s = read_hash(table, section, &request.sha256); !s.ok()) return s;
+    return read_all_options(table, section, choice);
+  }
+
+  // Relative paths name files beside this one, wherever the process was started.
+  std::filesystem::path folder() const { return std::filesystem::absolute(file_).parent_path(); }
+
+  Status read_hash(const toml::table& table, const std::string& section, std::string* out) const {
+    if (Status s = read_text(table, section, "sha256", out); !s.ok() || out->empty()) return s;
+    // As container tools and `quorate plugin inspect` print it.
+    if (constexpr std::string_view kLabel = "sha256:"; out->starts_with(kLabel))
+      *out = std::string(trimmed(std::string_view(*out).substr(kLabel.size())));
+    if (out->size() == 64 && out->find_first_not_of("0123456789abcdefABCDEF") == std::string::npos) return {};
+    return wrong(*table.get("sha256"), section + ".sha256",
+                 "is not 64 hexadecimal digits; `quorate plugin inspect FILE` prints them");
+  }
+
+  Status read_all_options(const toml::table& table, const std::string& section, PluginChoice* choice) const {
     const toml::node* options = table.get("options");
     if (options == nullptr) return {};
     if (!options->is_table()) return wrong(*options, section + ".options", "is not a table");
@@ -254,9 +282,17 @@ class Reader : TomlReader {
                     out_->transports.front().where +
                         ": transport.listeners: no transport serves members: one needs \"peer\"");
     const toml::node* at = node->as_table()->get("transport");
-    return wrong(
-        at == nullptr ? root.source() : at->source(), "peer.transport",
-        in_quotes(out_->peer_transport) + " is not among the transports; add a [[transport]] for it");
+    return wrong(at == nullptr ? root.source() : at->source(), "peer.transport",
+                 in_quotes(out_->peer_transport) + " is not among the transports; " +
+                     peer_advice(root.contains("transport")));
+  }
+
+  std::string peer_advice(bool has_list) const {
+    Kind kind{};
+    std::string name;
+    if (!split_plugin_name(out_->peer_transport, &kind, &name) || kind != Kind::kTransport)
+      return "write its name as in a [[transport]], such as \"transport-tcp\"";
+    return "add a [[transport]] for it" + (has_list ? "" : std::string("; ") + kTransportsAdvice);
   }
 
   // The default, or where that is not loaded, the first that is for members.

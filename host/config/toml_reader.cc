@@ -52,6 +52,11 @@ std::string quoting_advice(const std::string& toml, size_t number) {
   return "; the value needs quotes: " + key + " = " + in_quotes(key == "plugin" ? value : "...");
 }
 
+std::string repetition_advice(std::string_view error) {
+  if (error.find("cannot redefine existing table") == std::string_view::npos) return {};
+  return "; the file has this section already, so change that one, and remove this one";
+}
+
 }  // namespace
 
 void fail_toml_parser() { throw ParserFailed(); }
@@ -64,7 +69,8 @@ Status parse_toml(const std::string& source, const std::string& file,
   } catch (const toml::parse_error& error) {
     return {Code::kInvalid, file + ":" + std::to_string(error.source().begin.line) +
                                 ": is not TOML: " + std::string(error.description()) +
-                                quoting_advice(text, error.source().begin.line)};
+                                quoting_advice(text, error.source().begin.line) +
+                                repetition_advice(error.description())};
   } catch (const ParserFailed& error) {
     return {Code::kInvalid,
             file + ":" + std::to_string(line_of_failure(text)) + ": is not TOML: " + error.what()};

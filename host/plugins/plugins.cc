@@ -1,5 +1,6 @@
 #include "host/plugins/plugins.h"
 
+#include <cstring>
 #include <filesystem>
 #include <set>
 
@@ -41,6 +42,20 @@ std::string installed_instead(const PluginRequest& request) {
   std::string text;
   for (const std::string& name : names) text += (text.empty() ? "; the installed ones are " : ", ") + name;
   return text;
+}
+
+// What follows the loader's refusal, in the terms of plugins.toml.
+std::string advice_on(const Status& refusal, const PluginRequest& request) {
+  if (refusal.code() == plugin::Code::kNotFound)
+    return request.path.empty() ? installed_instead(request)
+                                : "; check `path`, which is relative to plugins.toml";
+  if (std::error_code ignored; std::filesystem::is_directory(request.path, ignored))
+    return "; `path` names the library itself, so add its name, such as lib" +
+           full_plugin_name(request.kind, request.name) + ".so";
+  if (request.kind == plugin::Kind::kStorage || std::strstr(refusal.text(), "unknown option") == nullptr)
+    return {};
+  return std::string("; options belong to the [[") + plugin::kind_name(request.kind) +
+         "]] above them, so move those of another plugin below its own";
 }
 
 }  // namespace
@@ -179,13 +194,9 @@ Status Plugins::create_engine(const PluginChoice& choice, const LoadedPlugin& lo
 
 Status Plugins::load_one(const PluginChoice& choice, const LoadedPlugin** out) {
   size_t wrong = choice.option_where.size();
-  Status s = loader_.load(choice.request, out, &wrong);
-  if (s.code() == plugin::Code::kNotFound && choice.request.path.empty())
-    s = Status(s.code(), s.text() + installed_instead(choice.request));
-  else if (s.code() == plugin::Code::kNotFound)
-    s = Status(s.code(), s.text() + std::string("; check `path`, which is relative to plugins.toml"));
-  if (!s.ok())
-    return named(wrong < choice.option_where.size() ? choice.option_where[wrong] : choice.where, s);
+  if (const Status s = loader_.load(choice.request, out, &wrong); !s.ok())
+    return named(wrong < choice.option_where.size() ? choice.option_where[wrong] : choice.where,
+                 Status(s.code(), s.text() + advice_on(s, choice.request)));
   const LoadedPlugin& loaded = **out;
   log_->write(LogLevel::kInfo, kMainCaller, "loaded plugin",
               json_fields({{"plugin", full_plugin_name(choice.request.kind, choice.request.name)},

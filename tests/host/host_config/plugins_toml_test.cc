@@ -158,7 +158,29 @@ TEST(PluginsToml, TheTreesOwnIsTheDefault) {
   EXPECT_EQ(config.peer_transport, builtin.peer_transport);
 }
 
+TEST(PluginsToml, OptionsAloneAreTheDefaultEngines) {
+  PluginsConfig config;
+  ASSERT_STREQ(parse_plugins("[storage.options]\nmemtable='8MiB'\n", "/q/f", &config).text(), "");
+  EXPECT_EQ(config.storage.request.name, "rocksdb");
+  EXPECT_EQ(config.storage.request.options, (decltype(PluginRequest::options){{"memtable", "8MiB"}}));
+  EXPECT_EQ(config.storage.request.config_folder, "/q");
+  EXPECT_EQ(with_engine(config, "lmdb"), "[storage]\nplugin = \"storage-lmdb\"\n");
+}
+
+TEST(PluginsToml, AHashMayHaveItsLabel) {
+  for (const std::string label : {"sha256:", "sha256: "}) {
+    PluginsConfig config;
+    const std::string text = "[storage]\nplugin='storage-lmdb'\nsha256='" + label + kHash + "'\n";
+    ASSERT_STREQ(parse_plugins(text, "f", &config).text(), "");
+    EXPECT_EQ(config.storage.request.sha256, kHash);
+  }
+}
+
 TEST(PluginsToml, Errors) {
+  constexpr char kNoTransports[] =
+      "f:1: transport: is not a list of tables: begin each entry with [[transport]] and its plugin; a list "
+      "of "
+      "transports replaces the default, so also list transport-grpc and transport-http";
   struct {
     const char* text;
     const char* message;
@@ -175,15 +197,23 @@ TEST(PluginsToml, Errors) {
        "[storage.options]"},
       {"[peer]\ntransprot='x'\n", "f:2: peer.transprot: there is no such key; did you mean peer.transport?"},
       {"[[storage]]\n", "f:1: storage: is not a table: [storage]"},
-      {"[transport]\n", "f:1: transport: is not a list of tables: [[transport]]"},
-      {"transport = []\n", "f:1: transport: is not a list of tables: [[transport]]"},
-      {"[auth]\nplugin='auth-tls'\n", "f:1: auth: is not a list of tables: [[auth]]"},
+      {"[transport]\n", kNoTransports},
+      {"transport = []\n", kNoTransports},
+      {"[transport.options]\na=1\n", kNoTransports},
+      {"[auth]\nplugin='auth-tls'\n",
+       "f:1: auth: is not a list of tables: begin each entry with [[auth]] and its plugin"},
       {"[[auth]]\nplugin='tls'\n",
        "f:2: auth.plugin: \"tls\" is not of the form auth-NAME; write plugin = \"auth-tls\""},
       {"[[auth]]\nplugin='auth-a'\n[[auth]]\nplugin='auth-a'\n",
        "f:4: auth.plugin: \"auth-a\" is listed twice"},
       {"peer = 1\n", "f:1: peer: is not a table: [peer]"},
-      {"\n[storage]\npath='x'\n", "f:2: storage.plugin: is missing"},
+      {"\n[storage]\npath='x'\n", "f:2: storage.plugin: is missing; add plugin = \"storage-NAME\""},
+      {"[storage]\nplugin='LevelDB'\n",
+       "f:2: storage.plugin: \"LevelDB\" is not of the form storage-NAME; write plugin = "
+       "\"storage-leveldb\""},
+      {"[storage]\nplugin='Storage-LMDB'\n",
+       "f:2: storage.plugin: \"Storage-LMDB\" is not of the form storage-NAME; write plugin = "
+       "\"storage-lmdb\""},
       {"[storage]\nplugin=7\n", "f:2: storage.plugin: is not a string; put it in quotes"},
       {"[storage]\nplugin=''\n", "f:2: storage.plugin: is empty"},
       {"[storage]\nplugin='rocksdb'\n",
@@ -197,7 +227,7 @@ TEST(PluginsToml, Errors) {
        "f:2: storage.plugin: \"transport-grpc\" is not of the form storage-NAME; it belongs in "
        "[[transport]]"},
       {"[storage]\nplugin='storage-memory'\nsha256='12'\n",
-       "f:3: storage.sha256: is not 64 hexadecimal digits"},
+       "f:3: storage.sha256: is not 64 hexadecimal digits; `quorate plugin inspect FILE` prints them"},
       {"[storage]\nplugin='storage-memory'\noptions=1\n", "f:3: storage.options: is not a table"},
       {"[storage]\nplugin='storage-memory'\noptions={a=[[1]]}\n",
        "f:3: storage.options.a: has a list or a table in it; items are single values"},
@@ -218,11 +248,19 @@ TEST(PluginsToml, Errors) {
       {"[[transport]]\nplugin='transport-tcp'\nlisteners=['client']\n",
        "f:2: transport.listeners: no transport serves members: one needs \"peer\""},
       {"[peer]\ntransport='transport-tcp'\n",
+       "f:2: peer.transport: \"transport-tcp\" is not among the transports; add a [[transport]] for it; a "
+       "list of transports replaces the default, so also list transport-grpc and transport-http"},
+      {"[peer]\ntransport='transport-tcp'\n[[transport]]\nplugin='transport-grpc'\n",
        "f:2: peer.transport: \"transport-tcp\" is not among the transports; add a [[transport]] for it"},
+      {"[peer]\ntransport='grpc'\n",
+       "f:2: peer.transport: \"grpc\" is not among the transports; write its name as in a [[transport]], "
+       "such as \"transport-tcp\""},
       {"#\n[peer]\n[=\n\n", "f:3: is not TOML: Error while parsing: a key or a value was expected"},
       {"#\na={b=1979-05-27T:", "f:2: is not TOML: Error while parsing: a key or a value was expected"},
       {"[\n", "f:1: is not TOML: Error while parsing: a key or a value was expected"},
-      {"[storage]\nplugin='storage-memory'\n[storage]\n", nullptr},
+      {"[storage]\nplugin='storage-memory'\n[storage]\n",
+       "f:3: is not TOML: Error while parsing table header: cannot redefine existing table 'storage'; the "
+       "file has this section already, so change that one, and remove this one"},
       {"[storage\n", nullptr},
       {"a = \xff\n", nullptr},
   };
