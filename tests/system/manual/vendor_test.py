@@ -91,6 +91,35 @@ class Vendor(unittest.TestCase):
         self.member.put("/app/k")
         self.assertIn("events", kept.stdout.readline())
 
+    def test_the_first_template_takes_a_new_key_at_sighup_and_keeps_it_if_the_next_is_unreadable(self) -> None:
+        def read(key: str, expiry: int) -> None:  # Another expiry gives a token that the member has not cached.
+            claims = f"hmac:bob:{4102444800 + expiry}"
+            token = f"{claims}:{hmac.new(key.encode(), claims.encode(), 'sha256').hexdigest()}"
+            self.member.request("/v3/kv/range", json.dumps({"key": b64("/app/k")}), {"Authorization": token})
+
+        def reload(line: str) -> None:
+            self.member.process.send_signal(signal.SIGHUP)
+            wait_for(lambda: re.search(f"{line}.*auth-hmac", self.member.log()), line)
+
+        (self.folder / "key").write_text("old")
+        self.configure(HMAC + "key-file = 'key'\nroles.alice = ['bob']")
+        self.start()
+        read("old", 0)
+        (self.folder / "key").write_text("new")
+        reload("reloaded an auth plugin")
+        read("new", 1)
+        self.assertRaisesRegex(Failed, "invalid auth token", read, "old", 2)
+        (self.folder / "key").unlink()
+        reload("cannot reload an auth plugin")
+        read("new", 3)
+
+    def test_a_folder_as_path_and_a_misplaced_option_get_their_cures(self) -> None:
+        self.assertRaisesRegex(Failed, "add its name, such as libauth-hmac.so", self.configure,
+                               HMAC.replace("/libauth-hmac.so", ""))
+        transports = "".join(f"[[transport]]\nplugin = 'transport-{name}'\n" for name in ("grpc", "http"))
+        self.assertRaisesRegex(Failed, r"options belong to the \[\[transport]] above them", self.configure,
+                               transports + "[transport.options]\nstream-window = '1MiB'")
+
     def test_a_failed_login_logs_the_plugins_reason_but_no_unknown_name(self):
         audit = self.member.flags["audit-log"] = self.folder / "audit"
         self.configure(TEMPLATE + f"file = '{ROOT}/docs/examples/auth-plugin/users.txt'\nroles.alice = 'others'")

@@ -4,15 +4,18 @@
 //   QUORATE_SIMPLE_VERIFIER("mine", "1.0.0", MyVerifier);
 //
 // The base completes each request exactly once, and turns exceptions into errors. It has the host cache
-// verdicts, and end the open streams of a token that is no longer accepted. It starts no thread.
+// verdicts, and end the open streams of a token that is no longer accepted. After SIGHUP it replaces the
+// verifier with a new one. It starts no thread.
 #pragma once
 
 #include <algorithm>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "quorate/plugin/auth_lifecycle.h"
 #include "quorate/plugin/auth_revocation.h"
 #include "quorate/plugin/options.h"
 
@@ -48,6 +51,8 @@ class SimpleVerifier {
 
   // Optional. Reads files and reports missing options. It is called once before verify(), also by
   // --check-config, and may block. An error ends the start. `files` outlives the verifier.
+  // After SIGHUP, a new object is loaded while the old one still verifies. If that fails, the old one stays.
+  // Otherwise it is destroyed after its last verify(), on any thread.
   virtual Status load(Files* /*files*/) { return {}; }
 };
 
@@ -55,17 +60,33 @@ class SimpleVerifier {
 namespace internal {
 
 template <typename Type>
-class VerifierRoot final : public Counted<Object>, public AuthSetup, public TokenVerifier {
+class VerifierRoot final : public Counted<Object>, public AuthSetup, public AuthReload, public TokenVerifier {
  public:
-  explicit VerifierRoot(HostServices* host) : files_(service<Files>(host)), clock_(service<Clock>(host)) {}
+  VerifierRoot(HostServices* host, View<Option> options)
+      : host_(host), files_(service<Files>(host)), clock_(service<Clock>(host)) {
+    for (const auto& [key, value] : options)
+      options_.emplace_back(std::string(key.chars(), key.size), std::string(value.chars(), value.size));
+  }
 
   void* query(const char* id) noexcept override {
     if (std::string_view(id) == AuthSetup::kId) return static_cast<AuthSetup*>(this);
+    if (std::string_view(id) == AuthReload::kId) return static_cast<AuthReload*>(this);
     return std::string_view(id) == TokenVerifier::kId ? static_cast<TokenVerifier*>(this) : nullptr;
   }
 
   Status load() noexcept override {
-    return guarded([&] { return verifier_->load(files_); });
+    return guarded([&] { return current()->load(files_); });
+  }
+
+  Status reload() noexcept override {
+    return guarded([&] {
+      std::shared_ptr<SimpleVerifier> next = std::make_shared<Type>();
+      Status status = configure(next.get());
+      if (status.ok()) status = next->load(files_);
+      const std::lock_guard lock(mutex_);
+      if (status.ok()) verifier_.swap(next);
+      return status;
+    });
   }
 
   void verify_token(ByteView token, Completion* completion) noexcept override {
@@ -75,32 +96,44 @@ class VerifierRoot final : public Counted<Object>, public AuthSetup, public Toke
     }
     const Status status = guarded([&] {
       SimpleVerifier::User user;
-      const Status verified = verifier_->verify({token.chars(), token.size}, &user);
+      const Status verified = current()->verify({token.chars(), token.size}, &user);
       return verified.ok() ? accept(user, completion) : verified;
     });
     if (!status.ok()) completion->reject(status);
   }
 
   static Status check(View<Option> options) noexcept {
-    return guarded([&] { return VerifierRoot(nullptr).configure(options, nullptr); });
+    return guarded([&] {
+      const VerifierRoot root(nullptr, options);
+      return root.configure(root.verifier_.get());
+    });
   }
 
   static Status create(HostServices* host, View<Option> options, Object** out) noexcept {
     return guarded([&] {
-      auto root = make<VerifierRoot>(host);
+      auto root = make<VerifierRoot>(host, options);
       if (root->files_ == nullptr || root->clock_ == nullptr)
         return Status(Code::kUnsupported, "the host offers no files or clock");
-      if (Status s = root->configure(options, host); !s.ok()) return s;
+      if (Status s = root->configure(root->verifier_.get()); !s.ok()) return s;
       *out = root.detach();
       return Status();
     });
   }
 
  private:
-  Status configure(View<Option> options, HostServices* host) {
+  Status configure(SimpleVerifier* verifier) const {
+    std::vector<Option> options;
+    options.reserve(options_.size());
+    for (const auto& [key, value] : options_)
+      options.push_back({{key.data(), key.size()}, {value.data(), value.size()}});
     OptionTable table;
-    verifier_->options(table);
-    return table.apply(options, host);
+    verifier->options(table);
+    return table.apply({options.data(), options.size()}, host_);
+  }
+
+  std::shared_ptr<SimpleVerifier> current() {
+    const std::lock_guard lock(mutex_);
+    return verifier_;
   }
 
   // It has completed the request if and only if it returns ok.
@@ -122,9 +155,12 @@ class VerifierRoot final : public Counted<Object>, public AuthSetup, public Toke
     return {};
   }
 
+  HostServices* const host_;
   Files* const files_;
   Clock* const clock_;
-  const std::unique_ptr<SimpleVerifier> verifier_ = std::make_unique<Type>();
+  std::vector<std::pair<std::string, std::string>> options_;
+  std::mutex mutex_;  // Guards verifier_.
+  std::shared_ptr<SimpleVerifier> verifier_ = std::make_shared<Type>();
 };
 
 }  // namespace internal
