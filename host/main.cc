@@ -103,7 +103,7 @@ int print_plugins(const PluginsConfig& plugins) {
 
 // What to do with a member's flags. By default: serve, or obey --check-config.
 struct Purpose {
-  std::string migrate_to{};    // an engine
+  MigrateFlags migrate{};
   bool lists_plugins = false;  // that a start would load
 };
 
@@ -117,7 +117,7 @@ int run(const Purpose& purpose, Config& config, LogSink* log) {
     log->write(LogLevel::kWarn, kMainCaller, problem, "{}");
   }
   if (config.check_only) return check_config(config, *plugins, log);
-  if (!purpose.migrate_to.empty()) return migrate_data(config, *plugins, purpose.migrate_to, log);
+  if (!purpose.migrate.to.empty()) return migrate_data(config, *plugins, purpose.migrate, log);
   add_open_files_option(raise_open_file_limit(), config.memory_bytes, &plugins->storage.request);
   log->write(LogLevel::kInfo, kMainCaller, "starting quorate",
              json_fields({{"version", QUORATE_VERSION}, {"git-sha", QUORATE_GIT_SHA}}));
@@ -137,7 +137,7 @@ int run_with_flags(const std::vector<std::string>& arguments, const Purpose& pur
   Action action = Action::kRun;
   const Environment environment = process_environment();
   config->container.emplace(environment);
-  config->will_serve = purpose.migrate_to.empty();
+  config->will_serve = purpose.migrate.to.empty();
   FlagError error = read_config(arguments, environment, config, &action);
   config->check_only = config->check_only || purpose.lists_plugins;
   block_signals();
@@ -157,9 +157,10 @@ int run_with_flags(const std::vector<std::string>& arguments, const Purpose& pur
 
 int migrate(std::vector<std::string> arguments) {
   const std::string usage =
-      "usage: quorate migrate --to ENGINE [--data-dir DIR] [--wal-dir DIR] [--plugins FILE]\n";
-  std::string to;
-  if (take_engine(&arguments, &to)) return run_with_flags(arguments, {.migrate_to = to});
+      "usage: quorate migrate --to ENGINE [--data-dir DIR] [--wal-dir DIR] [--plugins FILE] "
+      "[--from-plugins FILE]\n";
+  MigrateFlags flags;
+  if (take_migrate_flags(&arguments, &flags)) return run_with_flags(arguments, {.migrate = flags});
   if (asks_for_help(arguments)) return write_out(usage) ? 0 : 1;
   write_error(usage);
   return 2;

@@ -103,19 +103,44 @@ std::string summary(const Migrated& done, const PluginsConfig& plugins, const st
          plugins.source + "):\n\n";
 }
 
+// False: the flag is there without a value.
+bool take_value(std::vector<std::string>* arguments, const std::string& name, std::string* value) {
+  for (auto at = arguments->begin(); at != arguments->end(); ++at) {
+    const bool is_alone = *at == "--" + name || *at == "-" + name;
+    if (!is_alone && !at->starts_with("--" + name + "=")) continue;
+    if (is_alone && at + 1 == arguments->end()) return false;
+    *value = is_alone ? at[1] : at->substr(at->find('=') + 1);
+    arguments->erase(at, at + (is_alone ? 2 : 1));
+    return !value->empty();
+  }
+  return true;
+}
+
+// A plugins.toml describes only one engine, and both may need a `path` or options.
+Status move_data(const Config& config, const PluginsConfig& plugins, const MigrateFlags& flags,
+                 Plugins* loaded, LogSink* progress, Migrated* done) {
+  PluginsConfig old = plugins;
+  if (!flags.from_plugins.empty()) {
+    if (const Status s = find_plugins(flags.from_plugins, "", &old); !s.ok()) {
+      std::string text = s.text();
+      return {s.code(), text.starts_with("--plugins") ? text.insert(2, "from-") : text};
+    }
+  }
+  OfflineSession session(progress);
+  MigrateEnvironment environment = session.for_stopped_member(loaded, plugins);
+  environment.load = [&](const std::string& name, EngineChoice* out) {
+    return name == flags.to ? load_engine(loaded, plugins, name, out)
+                            : load_engine(loaded, old, name, out, "--from-plugins");
+  };
+  return migrate(environment, config.node, flags.to, done);
+}
+
 }  // namespace
 
-bool take_engine(std::vector<std::string>* arguments, std::string* to) {
-  for (size_t i = 0; i < arguments->size(); ++i) {
-    const std::string& argument = (*arguments)[i];
-    const bool is_alone = argument == "--to" || argument == "-to";
-    if (!is_alone && argument.rfind("--to=", 0) != 0) continue;
-    if (is_alone && i + 1 == arguments->size()) return false;
-    *to = is_alone ? (*arguments)[i + 1] : argument.substr(5);
-    const auto at = arguments->begin() + static_cast<ptrdiff_t>(i);
-    arguments->erase(at, at + (is_alone ? 2 : 1));
-    break;
-  }
+bool take_migrate_flags(std::vector<std::string>* arguments, MigrateFlags* out) {
+  std::string* to = &out->to;
+  if (!take_value(arguments, "to", to) || !take_value(arguments, "from-plugins", &out->from_plugins))
+    return false;
   constexpr char kPrefix[] = "storage-";
   if (to->rfind(kPrefix, 0) == 0) to->erase(0, sizeof kPrefix - 1);
   plugin::Kind kind{};
@@ -123,7 +148,9 @@ bool take_engine(std::vector<std::string>* arguments, std::string* to) {
   return split_plugin_name(kPrefix + *to, &kind, &name) && name == *to;
 }
 
-int migrate_data(const Config& config, const PluginsConfig& plugins, const std::string& to, LogSink* log) {
+int migrate_data(const Config& config, const PluginsConfig& plugins, const MigrateFlags& flags,
+                 LogSink* log) {
+  const std::string& to = flags.to;
   let_signals_end_us();
   if (is_standard_output(plugins.source)) {
     log->write(LogLevel::kFatal, kMigrateCaller,
@@ -140,8 +167,7 @@ int migrate_data(const Config& config, const PluginsConfig& plugins, const std::
   if (is_for_person) write_error("Migrating " + data + " to " + to + "...\n");
   static LogSink* const progress = open_progress_log(config, log);  // for the life of the process
   Migrated done;
-  const Status status =
-      migrate(OfflineSession(progress).for_stopped_member(&loaded, plugins), config.node, to, &done);
+  const Status status = move_data(config, plugins, flags, &loaded, progress, &done);
   progress->flush(500);
   for (const std::string& folder : {data, config.node.wal_directory}) {
     if (!folder.empty()) give_to_owner(folder);

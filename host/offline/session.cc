@@ -15,13 +15,17 @@ LoopOptions offline_loop_options() {
 }  // namespace
 
 plugin::Status load_engine(Plugins* loaded, const PluginsConfig& plugins, const std::string& name,
-                           EngineChoice* out) {
+                           EngineChoice* out, const char* flag) {
   PluginChoice choice;
   choice.request.name = name;
   choice.where = "the engine '" + name + "'";
-  if (plugins.storage.request.name == name) choice = plugins.storage;
+  const bool is_configured = plugins.storage.request.name == name;
+  if (is_configured) choice = plugins.storage;
   out->options = choice.request.options;
-  return loaded->make_engine(choice, &out->engine, &out->capabilities);
+  const plugin::Status status = loaded->make_engine(choice, &out->engine, &out->capabilities);
+  if (is_configured || status.code() != plugin::Code::kNotFound) return status;
+  return {status.code(), status.text() + ("; if the engine needs a `path`, give " + std::string(flag) +
+                                          " a plugins.toml that has it")};
 }
 
 OfflineSession::OfflineSession(LogSink* log)

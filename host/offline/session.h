@@ -9,9 +9,10 @@
 
 namespace quorate::host {
 
-// With the options of plugins.toml if that names this engine, and otherwise with none.
+// With the options of plugins.toml if that names this engine, and otherwise with none. `flag`
+// gives that file, for errors.
 plugin::Status load_engine(Plugins* loaded, const PluginsConfig& plugins, const std::string& name,
-                           EngineChoice* out);
+                           EngineChoice* out, const char* flag = "--plugins");
 
 // [serial]
 class OfflineSession {
