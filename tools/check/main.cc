@@ -42,6 +42,7 @@ Each KEY=VALUE is an option of the plugin, as in plugins.toml. For a list, repea
   --timeout SECONDS      how long one step of a check may take (default 30)
   --seed NUMBER          selects the random sequences of calls and faults (default 1)
   --long                 run many more rounds, for minutes
+  --outage               run only the check `outage` of an auth plugin; freeze its service first
   --verbose              print the plugin's log
   --help, --version
 
@@ -51,8 +52,8 @@ Power cuts and a full disk under an engine with its own I/O need root.
 Exit code: 0 no contract is broken, 1 one is broken, 2 the plugin could not be checked.
 )";
 
-constexpr FlagSyntax kCommonFlags[] = {
-    {"only", true}, {"timeout", true}, {"seed", true}, {"long"}, {"verbose"}};
+constexpr FlagSyntax kCommonFlags[] = {{"only", true}, {"timeout", true}, {"seed", true},
+                                       {"long"},       {"outage"},        {"verbose"}};
 
 struct Invocation {
   host::PluginRequest request;
@@ -119,6 +120,9 @@ void set_flag(const Token& flag, Invocation* in) {
     in->target.settings[flag.name] = value;
   } else if (flag.name == "long") {
     in->target.thorough = is_on(flag);
+  } else if (flag.name == "outage") {
+    if (in->request.kind != plugin::Kind::kAuth) usage_error("--outage is for auth plugins");
+    if (is_on(flag)) in->target.settings[flag.name] = "true";
   } else if (flag.name == "verbose") {
     in->verbose = is_on(flag);
   } else if (flag.name == "only") {
@@ -179,6 +183,7 @@ Invocation parse(const std::vector<std::string>& arguments) {
       add_option(token.word.substr(0, equals), token.word.substr(equals + 1), &in.target);
   }
   if (in.request.path.empty()) usage_error("FILE.so is needed");
+  if (in.target.settings.contains("outage")) in.only = {"outage"};  // the others need the service
   in.request.options = in.target.options;
   return in;
 }
@@ -236,8 +241,7 @@ Outcome run_check(const Invocation& in, const std::function<void(const Target&)>
   };
   Outcome outcome = run_in_child(in_child, in.timeout_seconds);
   if (outcome.verdict == Outcome::kInterrupted) throw std::runtime_error("interrupted");
-  if (outcome.verdict == Outcome::kRefused)
-    throw std::runtime_error("the plugin does not start with these options: " + outcome.why);
+  if (outcome.verdict == Outcome::kRefused) throw std::runtime_error(outcome.why);
   return outcome;
 }
 
@@ -283,7 +287,7 @@ class OpenPoints {
     std::ranges::for_each(in.suite.unchecked, unchecked);
     if (in.request.kind == plugin::Kind::kStorage && in.target.declares(plugin::kCapOwnIo))
       unchecked(
-          "torn writes and I/O errors, as the engine does its own I/O. You must guarantee that open() finds "
+          "torn and failed writes, as the engine does its own I/O. You must guarantee that open() finds "
           "only whole batches after them, and that a failed write or fsync fails write() or sync()");
     unchecked("memory and brief I/O that bypass libc, such as Go's");
     unchecked("data races, and the duties that docs/reference/plugin-duties.md lists as unchecked");

@@ -50,7 +50,7 @@ plugin::Ref<plugin::Object> Target::create(plugin::HostServices* host) const {
   options_in_use = &options;
   const plugin::Status created = descriptor()->create(host, Lender()(options), root.out());
   options_in_use = nullptr;
-  if (created.code() == plugin::Code::kInvalid) refuse(created.text());
+  if (created.code() == plugin::Code::kInvalid) refuse_options(created);
   require_ok(created, "create()");
   require(root.get() != nullptr, "create() returned ok without an object");
   return root;

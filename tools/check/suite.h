@@ -108,8 +108,11 @@ Suite auth_suite();
 [[noreturn]] void skip_not_offered(const std::string& why);
 // Begins the reason of a skip() that is due to the machine. The last line of the run then mentions it.
 inline constexpr std::string_view kNeedsRoot = "it needs root, a loop device and mkfs.ext4";
-// Ends the run: the plugin cannot be checked with the options that the user gave.
+// Ends the run: the plugin cannot be checked as the user has set it up.
 [[noreturn]] void refuse(const std::string& why);
+[[noreturn]] inline void refuse_options(const plugin::Status& error) {
+  refuse(std::string("the plugin does not start with these options: ") + error.text());
+}
 // Each adds a line to the end of the report, and changes no verdict: a doubt, or what could not be checked.
 void warn(const std::string& what);
 void note_unchecked(const std::string& what);

@@ -46,13 +46,13 @@ TEST_P(ShippedStorage, PassesTheChecker) {
   if (!target.declares(plugin::kCapPinnedReads)) not_proved.insert("pinned-reads");
   if (!target.declares(plugin::kCapDeleteRange)) not_proved.insert("delete-range");
   if (target.declares(plugin::kCapVolatile | plugin::kCapOwnIo)) {
-    not_proved.insert({"io-errors", "bit-flips", "reclaim"});
+    not_proved.insert({"io-errors", "read-errors", "bit-flips", "reclaim"});
     if (target.declares(plugin::kCapVolatile) || !can_mount())
       not_proved.insert(
           {"synced-writes", "atomic-batches", "durable-open", "power-cuts", "disk-full", "fault-sequences"});
   }
   if (target.declares(plugin::kCapVolatile))
-    not_proved.insert({"reopen", "lock", "kills", "space", "stalled-disk", "figures"});
+    not_proved.insert({"reopen", "lock", "kills", "space", "steady-space", "stalled-disk", "figures"});
   if (target.declares(plugin::kCapOwnIo)) not_proved.insert("host-files");
   if (GetParam() != "storage-rocksdb") not_proved.insert({"bulk-load", "bulk-load-cuts"});
   expect_pass({"storage", shipped(GetParam())}, not_proved);

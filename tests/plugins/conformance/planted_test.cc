@@ -91,6 +91,37 @@ TEST(PlantedFaults, InAnAuthPlugin) {
                 {"shares-its-verdict", "concurrency", "right and wrong tokens"}});
 }
 
+TEST(PlantedFaults, InAnEngineWithItsOwnIo) {
+  const std::string file = broken("storage-direct");
+  expect_broken({"storage", file, "fault=lazy-views"}, "reads", "a view gets its state when taken");
+  expect_pass({"storage", file, "fault=scans-read", "--only=reads,read-errors"}, {});
+  expect_broken({"storage", file, "fault=scans-hide-errors", "--only=read-errors"}, "read-errors",
+                "scan() returned no error, but entries are missing");
+  const Ended grows = run_checker({"storage", file, "--only=steady-space", "--timeout=120"});
+  EXPECT_EQ(grows.code, 0);
+  EXPECT_EQ(with_verdict(grows, "warning"), Names{"steady-space"}) << grows.out;
+}
+
+TEST(PlantedFaults, InAVerifierWhoseServiceIsDown) {
+  const std::string file = QUORATE_BINARY_DIR "/tests/plugins/libauth-sound.so";
+  const std::string token = "--token=token-of-ann", password = "--password=ann's long password";
+  for (const std::string& credential : {token, password}) {
+    const auto outage = [&](const std::string& fault) {
+      return std::vector<std::string>{"auth", file, "fault=" + fault, "--user=ann", credential, "--outage"};
+    };
+    expect_pass(outage("down"), {});
+    expect_broken(outage("down-blames-the-client"), "outage", "is at fault");
+    expect_broken(outage("down-quotes-the-request"), "outage", "contains the password or token");
+    expect_broken(outage("down-lets-in"), "outage", "it must refuse it");
+    EXPECT_NE(run_checker(outage("none")).err.find("it has no outage"), std::string::npos);
+    const Ended unaware = run_checker({"auth", file, "fault=down", "--user=ann", credential});
+    EXPECT_EQ(unaware.code, 2) << unaware.out;
+    EXPECT_NE(unaware.err.find("check the outage with --outage"), std::string::npos) << unaware.err;
+  }
+  expect_broken({"auth", file, "fault=down-without-timeout", token, "--outage"}, "outage", "a timeout of");
+  expect_pass({"auth", file, token, "--only=valid-token,outage"}, {"outage"});
+}
+
 TEST(PlantedFaults, AFailureShowsHowToRepeatIt) {
   expect_broken(
       {"transport", broken("transport-planted"), "fault=cancel-calls-back", "--only=sequences", "--seed=7"},

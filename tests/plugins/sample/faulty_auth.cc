@@ -111,6 +111,7 @@ class Mutant final : public Counted<Channel>,
   void verify_password(ByteView name, ByteView password, Completion* completion) noexcept override {
     if (fault == "throws-in-verifiers" && text_of(name) == "huge") throw_bad_alloc();
     throw_if(fault == "throws-in-verifiers" && text_of(name) != "ann");
+    if (fault.starts_with("down")) return complete_without_service(password, completion);
     const std::lock_guard lock(mutex_);
     if (fault == "never-completes") return uncompleted_.push_back(Ref<Completion>::share(completion));
     if (fault == "drops-logins") return;
@@ -127,6 +128,7 @@ class Mutant final : public Counted<Channel>,
 
   void verify_token(ByteView token, Completion* completion) noexcept override {
     throw_if(fault == "throws-in-verifiers" && text_of(token) != kToken);
+    if (fault.starts_with("down")) return complete_without_service(token, completion);
     PrincipalInfo info = ann();
     if (fault == "nameless-principal") info.name = {};
     if (text_of(token) == kToken || fault == "accepts-any-token" ||
@@ -161,6 +163,14 @@ class Mutant final : public Counted<Channel>,
   std::string fault = FAULT;
 
  private:
+  // "down" alone is no fault.
+  void complete_without_service(ByteView credential, Completion* completion) const {
+    if (fault == "down-without-timeout") std::this_thread::sleep_for(std::chrono::hours(1));
+    if (fault == "down-lets-in") return completion->accept(ann());
+    completion->reject(Status(fault == "down-blames-the-client" ? Code::kInvalid : Code::kRetryable,
+                              fault == "down-quotes-the-request" ? text_of(credential) : "no service"));
+  }
+
   std::mutex mutex_;
   bool has_logged_in_ = false;
   std::vector<Ref<Completion>> uncompleted_;

@@ -1,6 +1,7 @@
 // The auth suite's checks of PasswordVerifier, TokenVerifier and TokenIssuer.
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <random>
 #include <thread>
 
@@ -25,6 +26,14 @@ void require_decided(const AuthResult& result) {
     skip("the plugin could not decide: " + describe(result.status));
 }
 
+// For the first request with valid credentials. It is right to fail it while the service is down.
+void require_served(const AuthResult& result) {
+  if (result.status.code() == Code::kRetryable || result.status.code() == Code::kIo)
+    refuse("the plugin cannot verify valid credentials: " + describe(result.status) +
+           "; start its service, or check the outage with --outage");
+  require_accepted(result);
+}
+
 // ---- Passwords
 
 void check_logins_complete(const Target& target) {
@@ -47,7 +56,7 @@ void check_valid_login(const Target& target) {
   if (user.empty() || password.empty()) skip("give --user and --password");
   step("a login with --user and --password");
   const AuthResult first = log_in(verifier, user, password);
-  require_accepted(first);
+  require_served(first);
   step("the same login again");
   const AuthResult second = log_in(verifier, user, password);
   require_accepted(second);
@@ -81,7 +90,7 @@ void check_wrong_passwords(const Target& target) {
   std::mt19937_64 random(target.seed);
   step("a login with --user and --password");
   const AuthResult right = log_in(verifier, user, password);
-  require_accepted(right);
+  require_served(right);
   // A valid login after each wrong one resets the count that would lock the account.
   const auto attempt = [&](const std::string& what, const std::string& name, const std::string& wrong) {
     step("a login " + what);
@@ -130,7 +139,7 @@ void check_valid_token(const Target& target) {
   const std::string token = valid_token(target, instance);
   if (token.empty()) skip("give --token");
   step("verifying the valid token");
-  require_accepted(verify(verifier, token));
+  require_served(verify(verifier, token));
   std::mt19937_64 random(target.seed);
   std::vector<NearMiss> misses = near_tokens(token, target.thorough ? 2000 : 40, random);
   if (auto* issuer = instance.find<TokenIssuer>()) {
@@ -229,8 +238,8 @@ struct Requests {
         token(tokens != nullptr ? valid_token(target, instance) : "") {
     if (passwords == nullptr && tokens == nullptr) skip_not_offered("the plugin offers no verifier");
     step("the valid credentials");
-    if (has_login()) require_accepted(of_login = log_in(passwords, user, password));
-    if (!token.empty()) require_accepted(of_token = verify(tokens, token));
+    if (has_login()) require_served(of_login = log_in(passwords, user, password));
+    if (!token.empty()) require_served(of_token = verify(tokens, token));
   }
   bool has_login() const { return passwords != nullptr && !user.empty() && !password.empty(); }
 
@@ -341,6 +350,48 @@ void check_unreadable_files(const Target& target) {
   if (!requests.has_login() && requests.token.empty()) skip("give --user and --password, or --token");
 }
 
+// On another thread, because a verifier without a timeout may never return.
+AuthResult within_the_hosts_limit(const std::function<AuthResult()>& request) {
+  std::future<AuthResult> result = std::async(std::launch::async, request);
+  require(result.wait_for(std::chrono::seconds(5)) == std::future_status::ready,
+          "no answer within 5 s; give the calls of the service a timeout of 1 or 2 s");
+  return result.get();
+}
+
+// False: the plugin has accepted `valid`, so it needs no service for it, or the service works.
+bool fails_in_outage(const std::string& what, const std::string& valid,
+                     const std::function<AuthResult(const std::string&)>& request) {
+  step("the valid " + what + " during the outage");
+  const auto begin = std::chrono::steady_clock::now();
+  const Status status = within_the_hosts_limit([&] { return request(valid); }).status;
+  require(status.code() != Code::kInvalid && status.code() != Code::kNotFound,
+          "it got " + describe(status) + "; that code says that the " + what + " is at fault");
+  if (!status.ok() && std::chrono::steady_clock::now() - begin < std::chrono::milliseconds(100))
+    note_unchecked("timeouts, because the error came at once; freeze the service instead of stopping it");
+  step("a wrong " + what + " during the outage");
+  require_refused(within_the_hosts_limit([&] { return request(with_typing_error(valid)); }));
+  return !status.ok();
+}
+
+void check_outage(const Target& target) {
+  const Instance instance(target);
+  auto* passwords = instance.find<PasswordVerifier>();
+  auto* tokens = instance.find<TokenVerifier>();
+  if (passwords == nullptr && tokens == nullptr) skip_not_offered("the plugin offers no verifier");
+  if (setting(target, "outage").empty())
+    skip("if the plugin asks a service, freeze that with SIGSTOP, and run this again with --outage");
+  const std::string user = setting(target, "user"), password = secret(target, "password");
+  const std::string token = tokens != nullptr ? secret(target, "token") : "";
+  const bool has_login = passwords != nullptr && !user.empty() && !password.empty();
+  if (!has_login && token.empty()) refuse("--outage needs --user and --password, or --token");
+  const auto try_login = [&](const std::string& text) { return log_in(passwords, user, text); };
+  const auto try_token = [&](const std::string& text) { return verify(tokens, text); };
+  const bool has_login_failed = has_login && fails_in_outage("password", password, try_login);
+  const bool has_token_failed = !token.empty() && fails_in_outage("token", token, try_token);
+  if (!has_login_failed && !has_token_failed)
+    refuse("the plugin accepts the valid credentials, so it has no outage; freeze its service first");
+}
+
 }  // namespace
 
 Workloads credential_workloads(const Target& target, const Instance& instance) {
@@ -406,7 +457,9 @@ void add_credential_checks(Suite* suite) {
        {"valid-token", "a valid token is accepted, and an altered one is refused", check_valid_token},
        {"concurrency", "requests on four threads each get their own answer", check_concurrency},
        {"backend-errors", "an unreadable file lets nobody in, and requests leak nothing",
-        check_unreadable_files}});
+        check_unreadable_files},
+       {"outage", "without the service, valid credentials get an error in time, with no secret in it",
+        check_outage}});
   suite->settings.insert(suite->settings.end(),
                          {{"user", "a test account; the checks also try wrong passwords for it"},
                           {"password", "its password"},

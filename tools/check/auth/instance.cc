@@ -119,7 +119,7 @@ Instance::Instance(const Target& target, plugin::Offload* offload, bool check_on
   root_ = target.create(services);
   step("load()");
   if (auto* setup = find<plugin::AuthSetup>()) {
-    if (const plugin::Status s = setup->load(); !s.ok()) refuse(s.text());
+    if (const plugin::Status s = setup->load(); !s.ok()) refuse_options(s);
   }
   if (auto* health = find<plugin::ChannelHealth>()) {
     const std::string host = setting(target, "server-name", "localhost");

@@ -38,7 +38,7 @@ Suite auth_suite() {
   auth::add_lifecycle_checks(&suite);
   auth::add_channel_checks(&suite);
   auth::add_resource_checks(&suite);
-  suite.unchecked = {"expired tokens, changed files, and the failure of a remote backend",
+  suite.unchecked = {"expired tokens and changed files",
                      "leaks of secret options that the plugin does not mark"};
   return suite;
 }

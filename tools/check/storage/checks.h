@@ -35,6 +35,7 @@ void check_real_atomic_batches(const Target& target);
 void check_disk_full(const Target& target);
 void check_real_disk_full(const Target& target);
 void check_io_errors(const Target& target);
+void check_read_errors(const Target& target);
 void check_bit_flips(const Target& target);
 
 // sequences.cc
@@ -45,6 +46,7 @@ void check_real_fault_sequences(const Target& target);
 // resources.cc
 void check_leaks(const Target& target);
 void check_space(const Target& target);
+void check_steady_space(const Target& target);
 void check_reclaim(const Target& target);
 void check_stalled_disk(const Target& target);
 void check_pinned_reads(const Target& target);

@@ -4,6 +4,7 @@
 
 #include "tools/check/storage/checks.h"
 #include "tools/check/storage/scratch_disk.h"
+#include "tools/check/watch/read_errors.h"
 
 namespace quorate::check {
 namespace {
@@ -118,6 +119,39 @@ void compact_on_full_disk(const Target& target, uint64_t free_kib, uint64_t batc
   writer.check_contents(confirmed);
 }
 
+// Reads all of `batch`, which fills keyspace 0 in order, in one of three ways.
+Status read_back(plugin::ReadView* view, const std::string& method, const Batch& batch, Answers* sink) {
+  if (method == "scan()") return view->scan({.keyspace = kRecords}, sink);
+  std::vector<plugin::ByteView> keys;
+  for (const Change& change : batch) keys.push_back(bytes(change.key));
+  if (method == "multi_get()") return view->multi_get(kRecords, {keys.data(), keys.size()}, sink);
+  for (const plugin::ByteView key : keys)
+    if (Status s = view->get(kRecords, key, sink); !s.ok() && s.code() != Code::kNotFound) return s;
+  return {};
+}
+
+// True: a read of a file has failed. The store is opened anew, so that its caches are empty.
+bool read_with_errors(Subject* subject, const std::string& method, const Batch& batch, int64_t good_reads) {
+  step(method + " while the reads of files fail with EIO, after " + std::to_string(good_reads) +
+       " good ones");
+  subject->must_open();
+  Ref<plugin::ReadView> view = subject->view();
+  Answers sink;
+  read_errors = {.good_reads = good_reads};
+  const Status status = read_back(view.get(), method, batch, &sink);
+  const bool has_failed = std::exchange(read_errors, {}).has_failed;
+  if (!has_failed) require_ok(status, method);
+  const auto is_right = [](const Answers::Entry& entry, const Change& change) {
+    return entry.found && entry.value == change.value;
+  };
+  require(
+      !screened(status).ok() || std::ranges::equal(sink.entries, batch, is_right),
+      method + " returned no error, but entries are missing or wrong; it must return the error of the read");
+  view.reset();
+  (void)subject->close();
+  return has_failed;
+}
+
 }  // namespace
 
 bool FaultScenario::run(const Target& target) const {
@@ -169,6 +203,26 @@ void check_io_errors(const Target& target) {
     return FaultScenario{[&](FaultFiles& files) { files.fail(fault); }, Code::kIo, 9}.run(target);
   });
   if (refused == 0) skip("none of the injected errors made write() or sync() fail");
+}
+
+// On the real disk, so that it works with and without kCapOwnIo.
+void check_read_errors(const Target& target) {
+  needs_durability(target);
+  Subject subject(target, new_real_disk(target));
+  std::mt19937_64 random(target.seed);
+  Batch batch;
+  for (int i = 1000; i < 3000; ++i)
+    batch.push_back({plugin::WriteKind::kPut, kRecords, std::to_string(i), random_bytes(random, 1000)});
+  subject.must_open();
+  subject.must_write(batch, 1);
+  subject.must_sync(1);
+  require_ok(subject.store()->compact(kRecords, {}, {}), "compact()");  // so that no log has them
+  subject.must_close();
+  bool has_failed = false;
+  for (const char* method : {"scan()", "get()", "multi_get()"})
+    for (const int64_t good_reads : {0, 10})
+      has_failed |= read_with_errors(&subject, method, batch, good_reads);
+  if (!has_failed) skip("its views called no read() or pread() of libc, as when files are mapped or cached");
 }
 
 std::string unnoticed_damage(Subject* subject, uint64_t seed, uint64_t batches) {

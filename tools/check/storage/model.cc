@@ -73,7 +73,9 @@ class RandomRun {
     std::string begin = awkward_key(random_);
     std::string end = awkward_key(random_);
     const auto keyspace = static_cast<uint32_t>(random_() % kKeyspaces);
-    require_ok(subject_.store()->compact(keyspace, bytes(begin), bytes(end)), "compact()");
+    const plugin::Status status = subject_.store()->compact(keyspace, bytes(begin), bytes(end));
+    // A view may hold the space.
+    if (views_.empty() || status.code() != Code::kRetryable) require_ok(status, "compact()");
   }
 
   void reopen() {

@@ -88,6 +88,24 @@ void require_only_kept(Subject* subject, const char* when) {
   require_contents(subject->view().get(), model, when);
 }
 
+// Writes 4 MiB of ascending keys, as the core does, and deletes all but the last 256 KiB.
+void churn_and_sync(Subject* subject, plugin::Mark* mark, std::mt19937_64& random) {
+  constexpr uint64_t kPuts = 64, kValueBytes = 4096, kFirst = 100'000'000;
+  for (uint64_t written = 0; written < kGarbageBytes; written += kPuts * kValueBytes) {
+    Batch batch;
+    for (uint64_t number = kFirst + *mark * kPuts; batch.size() < 2 * kPuts; ++number) {
+      batch.push_back({WriteKind::kPut, kRecords, std::to_string(number), random_bytes(random, kValueBytes)});
+      batch.push_back({WriteKind::kDelete, kRecords, std::to_string(number - kPuts), ""});
+    }
+    subject->must_write(batch, ++*mark);
+  }
+  subject->must_sync(*mark);
+  auto* reclaimer =
+      static_cast<plugin::SpaceReclaimer*>(subject->store()->query(plugin::SpaceReclaimer::kId));
+  if (uint32_t more = 0; reclaimer != nullptr)
+    require_ok(reclaimer->reclaim(kPuts * kValueBytes, &more), "reclaim()");
+}
+
 void check_memory_of_stores(const Target& target) {
   const auto use_store = [&](uint64_t) {
     Subject subject(target);
@@ -220,6 +238,26 @@ void check_space(const Target& target) {
   }
 }
 
+// A sound engine may let a log grow further than this check writes, so growth gives only a warning.
+void check_steady_space(const Target& target) {
+  needs_durability(target);
+  Subject subject(target, new_real_disk(target));
+  subject.must_open();
+  std::mt19937_64 random(target.seed);
+  plugin::Mark mark = 0;
+  const uint64_t empty = bytes_on_disk(subject), limit = uint64_t{target.thorough ? 1024u : 128u} << 20;
+  for (uint64_t written = kGarbageBytes; written <= limit; written += kGarbageBytes) {
+    step("writing, deleting and syncing " + std::to_string(written >> 20) + " MiB");
+    churn_and_sync(&subject, &mark, random);
+    if (written >= 4 * kGarbageBytes && bytes_on_disk(subject) < empty + written / 2) return;
+  }
+  if (eventually([&] { return bytes_on_disk(subject) < empty + limit / 2; }, 2)) return;
+  warn("the files have " + std::to_string(bytes_on_disk(subject) >> 20) +
+       " MiB for 256 KiB of entries. Only `quoratectl defrag` calls compact(), so free or reuse the space in "
+       "sync() or in the background, or the disk fills up");
+  skip("the files grew with all of " + std::to_string(limit >> 20) + " MiB that were written and deleted");
+}
+
 void check_reclaim(const Target& target) {
   needs_durability(target);
   Subject subject(target);
@@ -287,7 +325,9 @@ void check_pinned_reads(const Target& target) {
   require_ok(view->scan({.keyspace = kRandom}, &pins), "scan()");
   for (uint64_t i = 21; i <= 60; ++i) subject.must_write(make_batch(1, i, false), i);
   subject.must_sync(60);
-  require_ok(subject.store()->compact(kRandom, {}, {}), "compact()");
+  if (const plugin::Status s = subject.store()->compact(kRandom, {}, {});
+      s.code() != plugin::Code::kRetryable)
+    require_ok(s, "compact()");
   for (const auto& [pinned, copy] : pins.values)
     require(std::string_view(pinned.chars(), pinned.size) == copy,
             "a value changed while its view was alive");

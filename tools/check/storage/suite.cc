@@ -64,7 +64,7 @@ void check_reads(const Target& target) {
                       {WriteKind::kPut, 2, "gone", "v"},
                       {WriteKind::kDelete, 2, "gone", ""}},
                      1);
-  const Ref<plugin::ReadView> view = subject.view();
+  const Ref<plugin::ReadView> unread = subject.view(), view = subject.view();
   const auto require_first_batch = [&] {
     require_get(view.get(), 0, "k", "zero");
     require_get(view.get(), 1, "k", "one");
@@ -77,6 +77,8 @@ void check_reads(const Target& target) {
   subject.must_write({{WriteKind::kPut, 0, "k", "new"}, {WriteKind::kDelete, 1, "k", ""}}, 2);
   step("reading a view that was taken before the last write(), which it must not see");
   require_first_batch();
+  step("the first read of a view that was taken before the last write(); a view gets its state when taken");
+  require_get(unread.get(), 0, "k", "zero");
   step("reading a view that was taken after the last write()");
   require_get(subject.view().get(), 0, "k", "new");
 }
@@ -371,6 +373,7 @@ Suite storage_suite() {
       {"sequences", "concurrent calls of all kinds agree with a model", check_sequences},
       {"leaks", "views and stores give back their memory, descriptors and threads", check_leaks},
       {"space", "approximate_size() counts bytes, and compact() frees those of deleted entries", check_space},
+      {"steady-space", "without compact(), the files stop growing when the entries do", check_steady_space},
       {"figures", "sizes and statistics agree before and after a reopen", check_figures},
       {"secrets", "no log line, error or statistic holds a stored value", check_stored_secrets},
       {"reclaim", "reclaim() comes to an end, and changes no contents", check_reclaim},
@@ -381,6 +384,7 @@ Suite storage_suite() {
       {"disk-full", "a full disk refuses writes, keeps reads working and loses nothing",
        by_io(check_disk_full, check_real_disk_full)},
       {"io-errors", "a failed write or fsync loses no confirmed batch", check_io_errors},
+      {"read-errors", "a failed read of a file gives an error, never fewer entries", check_read_errors},
       {"fault-sequences", "a fault during any call gives the right error and loses nothing",
        by_io(check_fault_sequences, check_real_fault_sequences)},
       {"bit-flips", "a damaged file yields an error or an earlier state, never wrong data", check_bit_flips},

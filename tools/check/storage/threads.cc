@@ -131,7 +131,9 @@ void check_close_under_views(const Target& target) {
     // The methods that are [thread-safe].
     const std::jthread other([round, store = Ref<plugin::Store>::share(subject.store())] {
       for (plugin::Status status; status.code() != plugin::Code::kInvalid;) {
-        require_ok(status, "a call beside close()");
+        const bool is_declined =
+            round % 3 == 1 && status.code() == plugin::Code::kRetryable;  // for the views
+        if (!is_declined) require_ok(status, "a call beside close()");
         Ref<plugin::ReadView> view;
         status = round % 3 == 0   ? store->sync(1)
                  : round % 3 == 1 ? store->compact(0, {}, {})

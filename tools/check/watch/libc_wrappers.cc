@@ -1,7 +1,7 @@
-// Replaces the functions of libc that may block, to notify blocking.h of each call. Unlike seccomp and
-// ptrace, this works in any container and under qemu-user. It does not see the raw system calls of an
-// allocator, a sanitizer or Go's scheduler, which are not the plugin's fault. Only the checker's executable
-// links this file.
+// Replaces the functions of libc that may block, to notify blocking.h of each call, and for read_errors.h.
+// Unlike seccomp and ptrace, this works in any container and under qemu-user. It does not see the raw system
+// calls of an allocator, a sanitizer or Go's scheduler, which are not the plugin's fault. Only the checker's
+// executable links this file.
 #include <arpa/inet.h>
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -18,6 +18,7 @@
 #include <utility>
 
 #include "tools/check/watch/blocking.h"
+#include "tools/check/watch/read_errors.h"
 
 namespace quorate::check {
 namespace {
@@ -100,6 +101,13 @@ void on_condition(const char* name, Word clock, Word deadline) {
   if (std::pair(end->tv_sec, end->tv_nsec) > std::pair(now.tv_sec, now.tv_nsec)) before_waiting(name);
 }
 
+bool fails_read(Word descriptor) {
+  if (read_errors.good_reads < 0 || type_of(descriptor) != S_IFREG) return false;
+  if (read_errors.good_reads > 0) return --read_errors.good_reads, false;
+  errno = EIO;
+  return read_errors.has_failed = true;
+}
+
 // A sanitizer's interceptor comes first. dlsym() would miss one that is linked statically.
 Function* find_next(const char* symbol, Function* interceptor, std::atomic<Function*>* cache) {
   if (interceptor != nullptr) return interceptor;
@@ -109,8 +117,10 @@ Function* find_next(const char* symbol, Function* interceptor, std::atomic<Funct
 
 }  // namespace
 
-// `report` may use `name`, and the arguments `a` to `f`.
-#define QUORATE_WRAP(symbol, report)                                                                      \
+// `report` may use `name`, and the arguments `a` to `f`. If `fails`, the function returns -1.
+#define QUORATE_WRAP(symbol, report) QUORATE_WRAP_OR_FAIL(symbol, report, false)
+#define QUORATE_WRAP_READ(symbol, report) QUORATE_WRAP_OR_FAIL(symbol, report, fails_read(a))
+#define QUORATE_WRAP_OR_FAIL(symbol, report, fails)                                                       \
   extern "C"                                                                                              \
       [[gnu::weak, gnu::visibility("default")]] Function intercept##symbol asm("__interceptor_" #symbol); \
   extern "C" [[gnu::visibility("default")]] Function wrap##symbol asm(#symbol);                           \
@@ -122,6 +132,7 @@ Function* find_next(const char* symbol, Function* interceptor, std::atomic<Funct
       report;                                                                                             \
       errno = saved;                                                                                      \
     }                                                                                                     \
+    if (fails) return -1;                                                                                 \
     return find_next(#symbol, intercept##symbol, &next)(a, b, c, d, e, f);                                \
   }
 
@@ -156,11 +167,11 @@ QUORATE_WRAP(writev, on_file(name, a))
 QUORATE_WRAP(pwrite, on_file(name, a))
 QUORATE_WRAP(pwrite64, on_file(name, a))
 QUORATE_WRAP(pwritev, on_file(name, a))
-QUORATE_WRAP(pread, on_file(name, a))
-QUORATE_WRAP(pread64, on_file(name, a))
-QUORATE_WRAP(__pread_chk, on_file(name, a))
-QUORATE_WRAP(__pread64_chk, on_file(name, a))
-QUORATE_WRAP(preadv, on_file(name, a))
+QUORATE_WRAP_READ(pread, on_file(name, a))
+QUORATE_WRAP_READ(pread64, on_file(name, a))
+QUORATE_WRAP_READ(__pread_chk, on_file(name, a))
+QUORATE_WRAP_READ(__pread64_chk, on_file(name, a))
+QUORATE_WRAP_READ(preadv, on_file(name, a))
 QUORATE_WRAP(fstat, on_file(name, a))
 QUORATE_WRAP(fstat64, on_file(name, a))
 QUORATE_WRAP(fsync, on_file(name, a))
@@ -175,9 +186,9 @@ QUORATE_WRAP(fputs, on_stream(name, b))
 QUORATE_WRAP(fgets, on_stream(name, c))
 QUORATE_WRAP(fread, on_stream(name, d))
 QUORATE_WRAP(fwrite, on_stream(name, d))
-QUORATE_WRAP(read, on_input(name, a, 0))
-QUORATE_WRAP(__read_chk, on_input(name, a, 0))
-QUORATE_WRAP(readv, on_input(name, a, 0))
+QUORATE_WRAP_READ(read, on_input(name, a, 0))
+QUORATE_WRAP_READ(__read_chk, on_input(name, a, 0))
+QUORATE_WRAP_READ(readv, on_input(name, a, 0))
 QUORATE_WRAP(recvmsg, on_input(name, a, c))
 QUORATE_WRAP(recv, on_input(name, a, d))
 QUORATE_WRAP(recvfrom, on_input(name, a, d))

@@ -49,6 +49,9 @@ constexpr std::initializer_list<const char*> kFaults = {
     "reports-early",         // on_durable() precedes the sync
     "ignores-write-errors",  // write() returns ok when the file's write fails
     "live-views",            // a view sees later writes
+    "lazy-views",            // until its first read
+    "scans-read",            // no fault: a scan reads the file for each entry
+    "scans-hide-errors",     // and returns ok when that fails
     "read-only-truncates",   // open() with read_only cuts a torn record off the log
     "leaks-descriptors",     // one for each view
     "leaks-memory",          // likewise, until close()
@@ -171,18 +174,25 @@ struct Copy final : plugin::Counted<plugin::ReadView> {
     }
     if (options.reverse != 0) std::reverse(keys.begin(), keys.end());
     for (uint64_t i = 0; i < keys.size(); ++i) {
+      char byte = 0;
+      uint64_t got = 0;
+      if (Status s = file ? file->read_at(0, &byte, 1, &got) : Status(); !s.ok())
+        return hides_errors ? Status() : s;
       if (sink->entry(i, 1, bytes(keys[i]), bytes(data[options.keyspace][keys[i]])) == 0) break;
     }
     return {};
   }
-  Status readable(uint32_t keyspace) const {
+  Status readable(uint32_t keyspace) {
     if (*closed) return Status(Code::kViewExpired);
+    if (state_to_copy != nullptr) data = *std::exchange(state_to_copy, nullptr);
     return keyspace < data.size() ? Status() : Status(Code::kInvalid);
   }
 
   Keyspaces data;
   Mark written = 0;
-  bool signed_order = false;
+  bool signed_order = false, hides_errors = false;
+  const Keyspaces* state_to_copy = nullptr;
+  Ref<plugin::File> file;
   std::shared_ptr<std::atomic<bool>> closed;
 };
 
@@ -256,6 +266,9 @@ class LogStore final : public plugin::Counted<plugin::Store> {
     view->written = written_;
     view->signed_order = fault_ == "unordered";
     view->closed = closed_;
+    if (fault_ == "lazy-views") view->state_to_copy = &data_;
+    if (fault_.starts_with("scans-")) view->file = log_;
+    view->hides_errors = fault_ == "scans-hide-errors";
     if (fault_ == "live-views") live_view_ = view;
     *out = view.detach();
     return {};
