@@ -29,7 +29,8 @@ Status connect(const std::string& path, int flags, Connection* db) {
   sqlite3* opened = nullptr;
   const int result = sqlite3_open_v2(path.c_str(), &opened, flags, nullptr);
   db->reset(opened, sqlite3_close);
-  return check(*db, result);
+  // Even a reader takes the lock for writing now and then. compact() waits as long for snapshots to end.
+  return check(*db, result == SQLITE_OK ? sqlite3_busy_timeout(opened, 1000) : result);
 }
 
 Status prepare(const Connection& db, const char* sql, Statement* statement) {
@@ -118,7 +119,13 @@ class SqliteEngine final : public plugin::SimpleEngine {
   // The remaining methods are optional.
   void options(plugin::OptionTable& table) override { table.size("cache", &cache_bytes_, 64 << 10, 1 << 30); }
   void statistics(Statistics& figures) override { figures["changes"] = sqlite3_total_changes64(db_.get()); }
-  Status compact() override { return run(db_, "PRAGMA incremental_vacuum; PRAGMA wal_checkpoint(TRUNCATE)"); }
+  Status compact() override {
+    if (Status s = run(db_, "PRAGMA incremental_vacuum"); !s.ok()) return s;
+    const int result =
+        sqlite3_wal_checkpoint_v2(db_.get(), "main", SQLITE_CHECKPOINT_TRUNCATE, nullptr, nullptr);
+    if (result == SQLITE_BUSY) return {Code::kRetryable, "a long read holds the space; try again after it"};
+    return check(db_, result);
+  }
 
  private:
   uint64_t cache_bytes_ = 8 << 20;

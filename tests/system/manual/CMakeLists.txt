@@ -7,7 +7,7 @@ quorate_add_test_job(manual 300 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/tutorial_
 quorate_add_plugin(auth-freeze SOURCES ${PROJECT_SOURCE_DIR}/docs/examples/authorizer-plugin/plugin.cc
   NO_INSTALL OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
 find_package(OpenSSL 3 REQUIRED)
-find_package(SQLite3 REQUIRED)
+find_package(SQLite3 3.37 REQUIRED)
 quorate_add_plugin(auth-hmac SOURCES ${PROJECT_SOURCE_DIR}/docs/examples/token-plugin/plugin.cc
   LIBRARIES OpenSSL::Crypto NO_INSTALL OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
 quorate_add_plugin(storage-sqlite SOURCES ${PROJECT_SOURCE_DIR}/docs/examples/sqlite-plugin/plugin.cc

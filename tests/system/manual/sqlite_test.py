@@ -8,8 +8,10 @@ import json
 import os
 import random
 import re
+import sqlite3
 import sys
 import threading
+import time
 import unittest
 from pathlib import Path
 
@@ -100,6 +102,53 @@ class Sqlite(unittest.TestCase):
         self.assertEqual(victim.call("kv/range", key=b64("large/0"))["kvs"][0]["value"], b64("v" * 1_000_000))
         self.assertGreater(counter(victim, "quorate_cache_misses_total"), 0)
         self.assertIn('plugin="storage-sqlite"', victim.request("/metrics"))
+
+    def start_alone(self) -> tuple[Service, sqlite3.Connection]:
+        """Also returns a connection to its database, which stands for that of a snapshot."""
+        [member] = self.site.form([self.site.add("n1")])
+        member.put("/before")
+        self.migrate(member)
+        [file] = member.data.glob("**/data.sqlite")
+        return member, self.enterContext(contextlib.closing(sqlite3.connect(file, isolation_level=None)))
+
+    def test_a_write_waits_for_a_brief_lock(self) -> None:
+        member, other = self.start_alone()
+        other.execute("BEGIN IMMEDIATE")
+        member.put("/k")
+        time.sleep(0.1)  # The member writes to its engine within 10 ms.
+        other.execute("ROLLBACK")
+        member.call("maintenance/defragment")
+        self.assertNotIn("database is locked", member.log())
+
+    def test_a_defragmentation_that_frees_nothing_fails(self) -> None:
+        member, other = self.start_alone()
+        other.execute("BEGIN")
+        other.execute("SELECT count(*) FROM entries").fetchall()
+        member.put("/k")
+        self.assertRaisesRegex(Failed, "a long read holds the space", member.call, "maintenance/defragment")
+        member.put("/k")
+        other.execute("ROLLBACK")
+        member.call("maintenance/defragment")
+
+    def test_a_member_migrates_from_it_to_another_engine_with_a_path(self) -> None:
+        member, other = self.start_alone()
+        other.close()
+        member.stop()
+        old, new = member.flags["plugins"], member.folder / "new.toml"
+        new.write_text(f"[storage]\nplugin = 'storage-lmdb'\npath = '{BUILD}/lib/quorate/plugins/libstorage-lmdb.so'\n")
+        new.chmod(0o600)
+        command = [member.binary, "migrate", "--to=lmdb", "--data-dir", member.data, "--plugins", new]
+        self.assertRaisesRegex(Failed, "give --from-plugins a plugins.toml", self.site.run, *command)
+        self.assertRaisesRegex(Failed, "--from-plugins: /absent", self.site.run, *command, "--from-plugins=/absent")
+        self.site.run(*command, "--from-plugins", old)
+        member.flags["plugins"] = new
+        self.start(member)
+        self.assertEqual(member.keys(), {"/before": "v"})
+
+    def test_the_checker_passes_it_with_read_errors_and_compactions_under_views(self) -> None:
+        output = self.site.run(BUILD / "bin/quorate-plugin-check", "storage", LIBRARY,
+                               "--only=read-errors,steady-space,space,random-operations")
+        self.assertIn("4 proved, 0 not proved", output)
 
     def test_it_is_ranked_beside_a_shipped_engine(self) -> None:
         out = self.site.folder / "out"
