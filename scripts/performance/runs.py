@@ -27,7 +27,8 @@ RUNS = {
     "ceiling": Run("--workloads=get,put,watch-conns,put-16k,list-cached --settle=1s "
                    "--quorate-flag=--index-records=off --quorate-flag=--io-threads=2"),
     "lists": Run("--workloads=list-uncached,list-stream --scale=0.4 --settle=1s", engines="rocksdb,lmdb"),
-    "index-records": Run("--workloads=put --vary=--index-records=off,on --settle=1s", with_etcd=False),
+    "index-records": Run("--workloads=put --vary=--index-records=off,on --no-cache=false --settle=1s",
+                         with_etcd=False),
     "many-keys": Run("--workloads=get-1m,get-10m --quorate-flag=--index-records=off", with_etcd=False, restarts=True),
     "engines": Run("--workloads=kubernetes,get-cold --scale=0.5", engines="rocksdb,leveldb,lmdb"),
     "kubernetes-130k": Run("--workloads=kubernetes-130k --duration=18m --rounds=1 --settle=20s "

@@ -215,10 +215,11 @@ TEST(Comparison, WarnsOnlyOfReadsThatMissTheEngine) {
   }
 }
 
+// Both are geometric means. The median of the second server is 400, which is not 2.29 times 200.
 TEST(Plots, ShowAbsoluteFiguresBesideRatios) {
   const std::string svg = to_svg(plots_of(two_servers("other")).at(0));
   for (const char* text :
-       {">Throughput (ratio to base)<", ">1.00× (200 ops/s)<", ">2.29× (400 ops/s)<", "url(#hatching-1)"})
+       {">Throughput (ratio to base)<", ">1.00× (200 ops/s)<", ">2.29× (458 ops/s)<", "url(#hatching-1)"})
     EXPECT_NE(svg.find(text), std::string::npos) << text;
   EXPECT_EQ(svg.find("Warning"), std::string::npos);
 }

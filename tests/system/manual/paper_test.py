@@ -50,6 +50,17 @@ class Paper(unittest.TestCase):
         self.assertIn("| CPU time | get", (self.out / "tables/ranking.md").read_text())
         self.assertIn("Throughput (more is better)", self.texts("plots/throughput.svg"))
 
+    def test_a_default_workload_has_no_cache_also_when_it_is_named(self) -> None:
+        for flags, has_cache in (([], False), (["--no-cache=false"], True)):
+            self.bench("compare", "--engines=lmdb", "--workloads=get", "--scale=0.004", "--duration=200ms",
+                       "--warmup=0", "--settle=0", *flags)
+            [workload] = json.loads((self.out / "manifest.json").read_text())["workloads"]
+            self.assertEqual("--no-cache" not in workload["command"], has_cache)
+
+    def test_engines_are_ranked_by_the_time_of_their_deletions(self) -> None:
+        output = self.bench("engine", "--engines=lmdb,leveldb", "--workloads=appenddelete", "--keys=5000", "--batch=100")
+        self.assertRegex(output, r"Compaction time +appenddelete.* \w+ +\w+ [\d.]+x")
+
     def test_a_batch_has_the_size_of_a_members(self):
         for flag, puts in (("--val-size=100", 2260), ("--val-size=300000", 1), ("--batch=7", 7)):
             output = self.bench("engine", "--engines=lmdb", "--workloads=fillseq", "--keys=10", flag)
@@ -91,8 +102,8 @@ class Paper(unittest.TestCase):
         self.assertRaisesRegex(Failed, "unknown option", self.bench, "engine", f"--engines={library}:a=1")
         self.assertFalse(self.out.exists())
         self.bench("engine", f"--engines={library},rocksdb:compression=none", "--keys=1234", "--reads=1234")
-        self.assertEqual(sum(int(row["operations"]) for row in self.rows("timeline.csv")), 2 * 7 * 1234)
-        self.assertEqual(len(ElementTree.parse(self.out / "plots/throughput.svg").findall("{*}g/{*}title")), 14)
+        self.assertEqual(sum(int(row["operations"]) for row in self.rows("timeline.csv")), 2 * 8 * 1234)
+        self.assertEqual(len(ElementTree.parse(self.out / "plots/throughput.svg").findall("{*}g/{*}title")), 16)
         self.assertIn("Writes/s meanwhile &", (self.out / "tables/readwhilewriting.tex").read_text())
         manifest = self.out / "manifest.json"
         digest = hashlib.sha256(library.read_bytes()).hexdigest()

@@ -149,6 +149,22 @@ std::string_view group_of(const NamedWorkload& workload) {
   return workload.name.starts_with("replay-") ? "watch-replay" : "all";
 }
 
+// The default workloads compare engines, and all of their data would fit into the record cache. They have the
+// same set-up whether or not they are named.
+void turn_cache_off_for_defaults(const Arguments& arguments, std::vector<NamedWorkload>* workloads) {
+  std::vector<std::string> flags = arguments.all("quorate-flag");
+  for (const char* name : {"vary", "server-flag"})
+    std::ranges::copy(arguments.all(name), std::back_inserter(flags));
+  const auto sets_cache = [](const std::string& flag) { return flag.find("cache-bytes") != flag.npos; };
+  if (arguments.given("etcd") || arguments.given("no-cache") || std::ranges::any_of(flags, sets_cache))
+    return;
+  for (NamedWorkload& workload : *workloads) {
+    if (std::ranges::count(split(kDefaultWorkloads, ','), workload.name) == 0) continue;
+    workload.command += " --no-cache";
+    workload.description += "; without the record cache";
+  }
+}
+
 std::vector<NamedWorkload> workloads_of(const Arguments& arguments) {
   std::vector<NamedWorkload> chosen;
   if (arguments.given("workloads") || !arguments.given("custom")) {
@@ -160,6 +176,7 @@ std::vector<NamedWorkload> workloads_of(const Arguments& arguments) {
       if (chosen.size() == before) throw UsageError(format("unknown workload '%s'", name.c_str()));
     }
   }
+  turn_cache_off_for_defaults(arguments, &chosen);
   for (const std::string& text : arguments.all("custom")) {
     const size_t equals = text.find('=');
     if (equals == 0 || equals == std::string::npos || text.find(" --") < equals)
@@ -167,18 +184,6 @@ std::vector<NamedWorkload> workloads_of(const Arguments& arguments) {
     chosen.push_back({text.substr(0, equals), text.substr(equals + 1), text.substr(equals + 1)});
   }
   if (chosen.empty()) throw UsageError("--workloads is empty");
-  // The defaults compare engines, and all of their data would fit into the record cache.
-  const auto given = [&](const char* flag) { return arguments.given(flag); };
-  const auto others = {"workloads", "custom", "from-snapshot", "etcd", "no-cache"};
-  std::vector<std::string> flags = arguments.all("quorate-flag");
-  for (const char* name : {"vary", "server-flag"})
-    std::ranges::copy(arguments.all(name), std::back_inserter(flags));
-  const auto sets_cache = [](const std::string& flag) { return flag.find("cache-bytes") != flag.npos; };
-  if (std::ranges::any_of(others, given) || std::ranges::any_of(flags, sets_cache)) return chosen;
-  for (NamedWorkload& workload : chosen) {
-    workload.command += " --no-cache";
-    workload.description += "; without the record cache";
-  }
   return chosen;
 }
 

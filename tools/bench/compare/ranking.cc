@@ -9,7 +9,9 @@ struct Criterion {
   const char *figure, *title;
   bool is_more_better;
 };
-constexpr Criterion kCriteria[] = {{"ops_per_s", "Throughput", true}, {"server_cpu_us", "CPU time", false}};
+constexpr Criterion kCriteria[] = {{"ops_per_s", "Throughput", true},
+                                   {"server_cpu_us", "CPU time", false},
+                                   {"compaction_s", "Compaction time", false}};
 
 double mean_of(const std::vector<double>& values) {
   return std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size());

@@ -29,7 +29,7 @@ Command engine_command() {
   std::string names;
   for (const NamedWorkload& load : engine_loads()) names.append(names.empty() ? "" : ",").append(load.name);
   Flags flags = engine_load_flags();
-  flags.push_back({"workloads", Flag::kText, names, "The loads, with db_bench's names"});
+  flags.push_back({"workloads", Flag::kText, names, "The loads; all but appenddelete are db_bench's"});
   flags.push_back({"timeout", Flag::kDuration, "1h", "A run that takes longer fails"});
   return {"engine", "", "Run db_bench's loads on storage plugins without a server, and write a report",
           0,        0,  with_round_flags(flags),

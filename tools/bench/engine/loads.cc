@@ -11,6 +11,7 @@
 #include "host/loader/config_services.h"
 #include "host/loader/loader.h"
 #include "quorate/plugin/storage.h"
+#include "quorate/plugin/storage_space.h"
 
 namespace quorate::bench {
 namespace {
@@ -123,7 +124,7 @@ class EngineWriter {
     Meter meter;
     for (uint64_t done = 0, unsynced = 0, offset = 0, next_kept = 0; done < count; ops.clear()) {
       for (char* at = bytes.data(); ops.size() < batch && done < count; at += entry, ++done) {
-        const uint64_t number = is_random ? random_.below(keys_) : done;
+        const uint64_t number = is_random ? random_.below(keys_) : end_++;
         if (done == next_kept) {
           some_keys.push_back(number);
           next_kept += 1 + count / 1000;
@@ -137,6 +138,7 @@ class EngineWriter {
       }
       must(store_.write({ops.data(), ops.size()}, ++mark_), "write");
       if (stop) count = done;
+      if (is_compacting_ && (done - begin_ > count / 10 || done == count)) delete_below(done);
       unsynced += ops.size() * entry;
       if (unsynced >= kSyncBytes || done == count) {
         must(store_.sync(mark_), "sync");
@@ -147,14 +149,43 @@ class EngineWriter {
     return meter.result;
   }
 
+  // The life of the core's records: new ones are appended, and ten compactions delete as many of the oldest.
+  // REQUIRES: all keys were written in order.
+  Result append_and_delete(uint64_t batch) {
+    some_keys.clear();
+    is_compacting_ = true;
+    Result result = run(keys_, batch, false);
+    result.figures = {{"compaction_s", "Compaction of the history, s", to_seconds(deleting_ns_)}};
+    return result;
+  }
+
   std::vector<uint64_t> some_keys;  // of those that were written
 
  private:
+  void delete_below(uint64_t end) {
+    const uint64_t start = now_ns();
+    while (begin_ < end) {
+      std::vector<EngineKey> keys;
+      while (begin_ < end && keys.size() < kBatchBytes / sizeof(EngineKey)) keys.emplace_back(begin_++);
+      std::vector<plugin::WriteOp> ops;
+      ops.reserve(keys.size());
+      for (const EngineKey& key : keys) ops.push_back({plugin::WriteKind::kDelete, 0, key.view(), {}});
+      must(store_.write({ops.data(), ops.size()}, ++mark_), "write");
+    }
+    deleting_ns_ += now_ns() - start;
+    auto* reclaimer = static_cast<plugin::SpaceReclaimer*>(store_.query(plugin::SpaceReclaimer::kId));
+    for (uint32_t more = reclaimer != nullptr; more != 0;)
+      must(reclaimer->reclaim(keys_ * (sizeof(EngineKey) + size_), &more), "reclaim");
+  }
+
   plugin::Store& store_;
   const uint64_t keys_, size_;
   Random random_;
   std::string pool_;
   plugin::Mark mark_ = 0;
+  uint64_t begin_ = 0, end_ = 0;  // of the keys that were written in order, and not deleted
+  bool is_compacting_ = false;
+  uint64_t deleting_ns_ = 0;
 };
 
 class EngineReader final : plugin::ReadSink {
@@ -182,6 +213,15 @@ class EngineReader final : plugin::ReadSink {
       end_ = key + 1;
       check(view->get(0, EngineKey(key).view(), this));
     }
+  }
+
+  void verify_first(uint64_t key) {
+    Ref<plugin::ReadView> view;
+    must(store_.new_read_view(view.out()), "taking a view");
+    next_ = key;
+    end_ = key + 1;
+    must(view->scan({}, this), "a read");
+    if (next_ != end_) throw Failure(format("the keys below %lu were deleted, but it is not the first", key));
   }
 
   Result read_random(uint64_t count, bool seeks) {
@@ -229,6 +269,7 @@ Result run_engine_load(plugin::Store& store, EngineWriter& writer, const Argumen
   const uint64_t batch = puts_per_batch(arguments), reads = arguments.number("reads");
   if (load.starts_with("fill") || load == "overwrite")
     return writer.run(arguments.number("keys"), batch, load != "fillseq");
+  if (load == "appenddelete") return writer.append_and_delete(batch);
   EngineReader reader(store, arguments);
   if (load == "readseq") return reader.read_all();
   if (load != "readwhilewriting") return reader.read_random(reads, load == "seekrandom");
@@ -274,6 +315,7 @@ const std::vector<NamedWorkload>& engine_loads() {
       {"fillseq", "Puts of all keys in order"},
       {"fillrandom", "Puts of random keys into an empty store"},
       {"overwrite", "Puts of random keys that exist"},
+      {"appenddelete", "Puts of ascending keys, while compactions delete the oldest, as in a member"},
       {"readrandom", "Reads of random keys"},
       {"readseq", "One scan of all keys; a latency is that of 100"},
       {"seekrandom", "Scans of one entry, from a random key"},
@@ -299,7 +341,7 @@ Sample measure_engine(const Arguments& arguments) {
   const std::string& load = arguments.operands[0];
   const std::string& directory = arguments.operands[1];
   const uint64_t keys = arguments.number("keys");
-  const bool only_writes = load.starts_with("fill") || load == "overwrite";
+  const bool only_writes = load.starts_with("fill") || load == "overwrite" || load == "appenddelete";
   EngineWriter writer(*host->store, arguments);
   if (!load.starts_with("fill")) {
     writer.run(keys, puts_per_member_batch(arguments), false);
@@ -336,6 +378,7 @@ Sample measure_engine(const Arguments& arguments) {
     sample.figures.push_back(
         {"batch_puts", "Puts in a batch", static_cast<double>(puts_per_batch(arguments))});
   EngineReader(*host->store, arguments).verify(writer.some_keys);
+  if (load == "appenddelete") EngineReader(*host->store, arguments).verify_first(keys);
   must(host->store->close(), "close");
   return sample;
 }

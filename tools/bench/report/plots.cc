@@ -48,13 +48,14 @@ class PlotList {
     plot.value_label = format("%s (%s)", overview.quantity,
                               plot.is_relative ? ("ratio to " + plot.servers[0]).c_str() : overview.unit);
     if (plot.is_relative && comparison_.rounds > 1)
-      plot.caption += " Ratios are geometric means of those within each round.";
+      plot.caption = format("Geometric means of %s rounds; whiskers span the ratios within each round.",
+                            comparison_.rounds_text().c_str());
     std::set<size_t> workloads;
     for (size_t i = 0; i < rows_.size(); ++i) {
       const Row* row = find(i, overview.figure);
       if (row != nullptr || rows_[i].empty()) workloads.insert(i);  // a warning says why one is missing
       if (row != nullptr && row->is_comparable)
-        add_bars(plot, comparison_.workloads[i].name, *row, overview.unit);
+        add_bars(plot, comparison_.workloads[i].name, i, *row, overview.unit);
     }
     plot.warnings = warnings_about(comparison_, workloads, is_disk_space(overview.figure));
     explain_batches(plot, workloads);
@@ -88,7 +89,7 @@ class PlotList {
     Plot& plot = add_of(workload, Plot::kBars, "-operations", ": latency by operation");
     plot.value_label = "Latency p99 (ms)";
     for (const Row& row : rows_[workload])
-      if (row.id.starts_with(kStart)) add_bars(plot, row.id.substr(kStart.size()), row, "ms");
+      if (row.id.starts_with(kStart)) add_bars(plot, row.id.substr(kStart.size()), workload, row, "ms");
     explain_batches(plot, {workload});
   }
 
@@ -151,13 +152,29 @@ class PlotList {
         for (const std::optional<Spread>& spread : row->values) puts = spread ? spread->center : puts;
     if (puts > 0) plot.caption += format(" Puts are written and timed in batches of %.0f.", puts);
   }
-  static void add_bars(Plot& plot, const std::string& group, const Row& row, const char* unit) {
+  // Of the rounds that the server's ratio has, so that the figure and the ratio of a label agree.
+  double geometric_mean(size_t workload, size_t server, const std::string& id) const {
+    std::map<size_t, double> baseline, own;  // by round
+    for (const Sample& sample : comparison_.samples) {
+      const auto figure = std::ranges::find(sample.figures, id, &Figure::id);
+      if (sample.workload != workload || figure == sample.figures.end()) continue;
+      if (sample.server == 0) baseline[sample.round] = figure->value;
+      if (sample.server == server) own[sample.round] = figure->value;
+    }
+    std::erase_if(own, [&](const auto& run) { return baseline[run.first] <= 0; });
+    double sum = 0;
+    for (const auto& [round, value] : own) sum += std::log(value);
+    return own.empty() ? 0 : std::exp(sum / static_cast<double>(own.size()));
+  }
+  void add_bars(Plot& plot, const std::string& group, size_t workload, const Row& row,
+                const char* unit) const {
     for (Plot::Series& series : plot.series) {
       const std::optional<Spread>& value = row.values[series.server];
       const std::optional<Spread> ratio = series.server == 0 ? Spread{1, 1, 1} : row.ratios[series.server];
       const std::optional<Spread>& shown = plot.is_relative ? ratio : value;
       if (!value || !shown || !std::isfinite(shown->max)) continue;
-      std::string label = grouped(value->center);
+      std::string label =
+          grouped(plot.is_relative ? geometric_mean(workload, series.server, row.id) : value->center);
       if (plot.is_relative)
         label = format("%s× (%s %s)", rounded(shown->center).c_str(), label.c_str(), unit);
       series.points.push_back({static_cast<double>(plot.groups.size()), *shown, group, label});
