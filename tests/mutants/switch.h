@@ -1,5 +1,5 @@
 // QUORATE_MUTANT(n) is true in a test process that has enabled mutant n (tests/support/mutant.h), and in
-// the servers of `./dev robustness --mutant=n`. Only the patched copy of the source includes this file.
+// every process and plugin that has SERVER_MUTANT=n. Only the patched copy of the source includes this file.
 #pragma once
 
 #include <cstdint>
