@@ -26,17 +26,20 @@ set_target_properties(fixture-inner PROPERTIES
   NO_SONAME ON LIBRARY_OUTPUT_DIRECTORY ${folder} CXX_VISIBILITY_PRESET default)
 foreach(tag rpath runpath)
   add_library(fixture-${tag} SHARED fixtures/outer_library.cc)
-  target_link_libraries(fixture-${tag} PRIVATE fixture-inner)
+  target_link_libraries(fixture-${tag} PRIVATE -L${folder} -lfixture-inner)  # a path would become the needed name
+  add_dependencies(fixture-${tag} fixture-inner)
   set_target_properties(fixture-${tag} PROPERTIES
     NO_SONAME ON SKIP_BUILD_RPATH ON LIBRARY_OUTPUT_DIRECTORY ${folder} CXX_VISIBILITY_PRESET default)
   quorate_add_plugin(storage-${tag} NO_INSTALL OUTPUT_DIRECTORY ${folder}
-    SOURCES fixtures/origin.cc LIBRARIES fixture-${tag})
+    SOURCES fixtures/origin.cc LIBRARIES -L${folder} -lfixture-${tag})
+  add_dependencies(storage-${tag} fixture-${tag})
   set_target_properties(storage-${tag} PROPERTIES INSTALL_RPATH "/absent;$ORIGIN/../deps")
   list(APPEND fixtures storage-${tag})
 endforeach()
 target_link_options(storage-rpath PRIVATE -Wl,--disable-new-dtags)
 target_link_options(storage-runpath PRIVATE -Wl,--enable-new-dtags)
-target_link_options(fixture-runpath PRIVATE "LINKER:--enable-new-dtags,-rpath,$ORIGIN")
+target_link_options(fixture-runpath PRIVATE -Wl,--enable-new-dtags)
+set_target_properties(fixture-runpath PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN")
 
 # The plugin guide's template. Whoever follows the guide in this tree has a target of the plugin's name.
 quorate_add_plugin(guide-storage-map NO_INSTALL OUTPUT_DIRECTORY ${folder}
