@@ -89,7 +89,8 @@ TEST_F(Recheck, AnOutageExtendsStreamsByAMinute) {
 TEST_F(Recheck, TheLogSaysWhyStreamsHaveEndedOnceASecond) {
   const CallRef first = watching("ann"), second = watching("bob");
   backend().refusal = plugin::Code::kIo;
-  const auto tokens = std::exchange(backend().tokens, {});
+  const auto tokens = backend().tokens;
+  for (const char* name : {"ann", "bob"}) backend().tokens.erase(name);
   rig.time.run_for(72 * kSecond);
   ASSERT_TRUE(first->ended && second->ended);
   EXPECT_EQ(times_logged("ended the streams of an auth token"), 1u);
@@ -97,7 +98,7 @@ TEST_F(Recheck, TheLogSaysWhyStreamsHaveEndedOnceASecond) {
   backend().tokens = tokens;
   const CallRef revoked = watching("ann");
   backend().refusal = plugin::Code::kInvalid;
-  backend().tokens.clear();
+  backend().tokens.erase("ann");
   rig.time.run_for(11 * kSecond);
   EXPECT_EQ(times_logged(R"("reason":"invalid","suppressed":1)"), 1u);
 }
