@@ -58,7 +58,8 @@ class Paper(unittest.TestCase):
             self.assertEqual("--no-cache" not in workload["command"], has_cache)
 
     def test_engines_are_ranked_by_the_time_of_their_deletions(self) -> None:
-        output = self.bench("engine", "--engines=lmdb,leveldb", "--workloads=appenddelete", "--keys=5000", "--batch=100")
+        output = self.bench("engine", "--engines=lmdb,leveldb", "--workloads=appenddelete", "--keys=5000",
+                            "--batch=100")
         self.assertRegex(output, r"Compaction time +appenddelete.* \w+ +\w+ [\d.]+x")
 
     def test_a_batch_has_the_size_of_a_members(self):
