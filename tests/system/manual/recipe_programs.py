@@ -2,7 +2,7 @@
 
 usage: recipe_programs.py QUORATE [Go | Python | TEST]...
 
-Each case has three members, kills their leader, and causes a failure that a recipe must survive.
+Each case has three members, and causes a failure that a recipe must survive. Most also kill the leader.
 """
 import base64
 import contextlib
@@ -15,13 +15,14 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "tests/support/python"))
 from cluster import Cluster  # noqa: E402
-from member import free_ports, wait_until  # noqa: E402
+from member import Member, free_ports, wait_until  # noqa: E402
 
 BINARY = os.path.abspath(sys.argv.pop(1))
 PAGES = ROOT / "docs/recipes"
@@ -43,16 +44,30 @@ def save_sources(folder, language, suffix):
     return [path.stem for path in folder.glob(f"*.{suffix}") if path.stem != "common"]
 
 
+def freeze(process):
+    process.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)  # other threads run on until then
+
+
+def limited(limit):
+    """Gives the members of a case this limit for all clients."""
+    def decorate(case):
+        case.limits = f'[[limit]]\naddress = "127.0.0.0/8"\n{limit}\n'
+        return case
+    return decorate
+
+
 class Network(contextlib.AbstractContextManager):
     """A TCP proxy in front of each member, which stops all traffic at a chosen request."""
 
-    def __init__(self, members, text, skip=0, deliver=False):
+    def __init__(self, members, text, skip=0, deliver=False, host="127.0.0.1"):
         """Stops at the request that has `text`, after `skip` others. With `deliver`, that request still arrives."""
         self.patterns, self.skip, self.deliver = (text.encode(), encode(text).encode()), skip, deliver
         self.stopped, self.flowing, self.connections = threading.Event(), threading.Event(), []
         self.flowing.set()
-        self.listeners = [socket.create_server(("127.0.0.1", 0)) for _ in members]
-        self.endpoints = [f"127.0.0.1:{listener.getsockname()[1]}" for listener in self.listeners]
+        family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        self.listeners = [socket.create_server((host.strip("[]"), 0), family=family) for _ in members]
+        self.endpoints = [f"{host}:{listener.getsockname()[1]}" for listener in self.listeners]
         for listener, member in zip(self.listeners, members):
             port = int(member.urls["client"].rsplit(":", 1)[1])
             threading.Thread(target=self.accept, args=(listener, port), daemon=True).start()
@@ -75,15 +90,22 @@ class Network(contextlib.AbstractContextManager):
             while data := source.recv(65536):
                 if is_request and not self.stopped.is_set() and any(text in data for text in self.patterns):
                     self.skip -= 1
-                    if self.skip < 0:
-                        self.flowing.clear()
-                        self.stopped.set()
-                        if self.deliver:
-                            target.sendall(data)
-                            continue
+                    if self.skip < 0 and self.stop(data, source, target):
+                        continue
                 self.flowing.wait()
                 target.sendall(data)
-        self.shut(source, target)
+        self.close(source, target)
+
+    def stop(self, request, client, server):
+        """Returns whether it has passed the request on."""
+        self.flowing.clear()
+        self.stopped.set()
+        if self.deliver:
+            server.sendall(request)
+        return self.deliver
+
+    def close(self, *ends):
+        self.shut(*ends)
 
     @staticmethod
     def shut(*sockets):
@@ -103,11 +125,39 @@ class Network(contextlib.AbstractContextManager):
             one.close()
 
 
+class Freezer(Network):
+    """Freezes a member with the request that has `text` in its socket. It never learns that the client has given up."""
+
+    def __init__(self, members, text):
+        self.members, self.frozen, self.kept, self.handled_before = members, None, None, 0
+        super().__init__(members, text)
+
+    def handled(self):
+        pattern = r'^grpc_server_handled_total{.*grpc_method="Txn".*} (\d+)$'
+        return sum(map(int, re.findall(pattern, self.frozen.get("/metrics")[2], re.M)))
+
+    def stop(self, request, client, server):
+        [self.frozen] = [one for one in self.members if one.urls["client"].endswith(f":{server.getpeername()[1]}")]
+        self.kept, self.handled_before = server, self.handled()
+        freeze(self.frozen.process)
+        self.stopped.set()
+        server.sendall(request)
+        client.shutdown(socket.SHUT_RDWR)
+        raise ConnectionAbortedError  # nothing more reaches the member on this connection
+
+    def close(self, *ends):
+        self.shut(*(one for one in ends if one is not self.kept))
+
+    def resume(self):
+        self.frozen.process.send_signal(signal.SIGCONT)
+        wait_until(lambda: self.handled() > self.handled_before, "the late request")
+
+
 class Program(contextlib.AbstractContextManager):
-    def __init__(self, command, folder, endpoints):
+    def __init__(self, command, folder, endpoints, variables):
         self.lines, self.read = [], 0
-        self.errors = tempfile.TemporaryFile("w+")
-        variables = {"ETCDCTL_ENDPOINTS": ",".join(endpoints), "PYTHONUNBUFFERED": "1", "no_proxy": "*"}
+        self.errors = tempfile.TemporaryFile("a+")
+        variables = {"ETCDCTL_ENDPOINTS": ",".join(endpoints), "PYTHONUNBUFFERED": "1", "no_proxy": "*", **variables}
         self.process = subprocess.Popen(command, cwd=folder, env={**os.environ, **variables}, text=True, bufsize=1,
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.errors)
         self.reader = threading.Thread(target=lambda: [self.lines.append(line.strip()) for line in self.process.stdout])
@@ -135,14 +185,16 @@ class Program(contextlib.AbstractContextManager):
         self.process.stdin.write(line + "\n")
 
     def pause(self):
-        self.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)  # other threads run on until then
+        freeze(self.process)
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
 
     def finish(self):
         assert self.process.wait(60) == 0, self.describe()
+
+    def fails(self, text):
+        assert self.process.wait(60) != 0 and text in self.describe(), self.describe()
 
     def __exit__(self, *_):
         self.process.kill()
@@ -155,7 +207,9 @@ class Recipes:
     """The cases for both languages. A subclass has `command(name)`."""
 
     def setUp(self):
-        self.cluster = self.enterContext(Cluster(BINARY, 3))
+        limits = self.enterContext(tempfile.NamedTemporaryFile("w"))
+        print(getattr(getattr(self, self._testMethodName), "limits", ""), file=limits, flush=True)
+        self.cluster = self.enterContext(Cluster(BINARY, 3, [f"--limits-file={limits.name}"]))
         self.members = self.cluster.members
         self.members.sort(key=lambda member: not self.leads(member))  # so that Python talks to the one that is killed
 
@@ -170,10 +224,10 @@ class Recipes:
         self.members = [member for member in self.members if member is not leader]
         wait_until(lambda: any(map(self.leads, self.members)), "a new leader")
 
-    def start(self, name, *arguments, network=None, endpoints=None):
+    def start(self, name, *arguments, network=None, endpoints=None, **variables):
         urls = [member.urls["client"] for member in self.cluster.members]  # with "http://", as local-cluster prints
         return self.enterContext(Program([*self.command(name), *arguments], self.cluster.folder,
-                                         network.endpoints if network else endpoints or urls))
+                                         network.endpoints if network else endpoints or urls, variables))
 
     def call(self, route, **request):
         return self.members[-1].call(route, request)
@@ -184,6 +238,10 @@ class Recipes:
 
     def put(self, key, value):
         return int(self.call("kv/put", key=encode(key), value=encode(value))["header"]["revision"])
+
+    def schedule(self, **options):
+        kvs = self.call("kv/range", key=encode("/schedule"), **options).get("kvs", [])
+        return base64.b64decode(kvs[0]["value"]).decode() if kvs else ""
 
     def test_an_instance_that_lost_its_lease_registers_again(self):
         client, first, second = self.start("discovery"), self.start("discovery", "a:1"), self.start("discovery", "b:1")
@@ -272,20 +330,20 @@ class Recipes:
 
     def test_a_paused_leader_cannot_write(self):
         first = self.start("election", "a")
-        wait_until(lambda: self.values("/schedule", limit=1) == ["a"], "a write of the leader")
+        wait_until(lambda: self.schedule().startswith("a "), "a write of the leader")
         second = self.start("election", "b")
         wait_until(lambda: len(self.values("/scheduler/")) == 2, "the second candidate")
         self.kill_leader()
         self.assertEqual(second.lines, [])
         first.pause()
-        wait_until(lambda: self.values("/schedule", limit=1) == ["b"], "a write of the next leader")
+        wait_until(lambda: self.schedule().startswith("b "), "a write of the next leader")
         since = self.put("mark", "")
         first.resume()
         first.expect("deposed")
         for revision in range(since, self.put("mark", "")):
-            self.assertEqual(self.values("/schedule", limit=1, revision=revision), ["b"])
+            self.assertRegex(self.schedule(revision=revision), "^b ")
         second.process.kill()
-        wait_until(lambda: self.values("/schedule", limit=1) == ["a"], "the first leader's second term")
+        wait_until(lambda: self.schedule().startswith("a "), "the first leader's second term")
 
     def test_a_paused_workers_job_gets_one_result(self):
         for job in ("one", "two"):
@@ -318,6 +376,83 @@ class Recipes:
         network.cut()
         producer.finish()
         self.assertEqual((self.values("/queue/jobs/"), self.values("/results/")), ([], ["done"]))
+
+    def test_a_late_write_at_a_frozen_member_changes_nothing(self):
+        network = self.enterContext(Freezer(self.members[1:], "a 1"))
+        leader = self.start("election", "a", network=network)
+        self.assertTrue(network.stopped.wait(60))
+        self.members = self.members[:1]
+        wait_until(lambda: self.schedule() not in ("", "a 1"), "the second write")
+        leader.pause()
+        network.resume()
+        history = [self.schedule(revision=revision) for revision in range(1, self.put("mark", "") + 1)]
+        counts = [int(value.split()[1]) for value in history if value]
+        self.assertEqual(counts, sorted(counts))
+
+    def test_an_update_whose_marker_has_expired_is_reported_as_unknown(self):
+        network = self.enterContext(Network(self.members, "/markers/", deliver=True))
+        writer = self.start("config", "workers", "100", network=network)
+        wait_until(lambda: self.values("/config/") == ["100"], "the update")
+        [marker] = self.call("kv/range", key=encode("/markers/"), range_end=encode("/markers0"))["kvs"]
+        self.call("lease/revoke", ID=marker["lease"])
+        network.cut()
+        self.assertEqual((writer.process.wait(60), self.values("/config/")), (1, ["100"]))
+        writer.fails("the outcome is unknown")
+
+    @limited("writes = 1")
+    def test_too_many_requests_are_retried(self):
+        member = self.members[0]
+        for program in [self.start("config", "workers", "1", endpoints=[member.urls["client"]]) for _ in range(3)]:
+            program.finish()
+        self.assertEqual(self.values("/config/"), ["3"])
+        self.assertRegex(member.get("/metrics")[2], r'quorate_limited_calls_total{result="refused"} [1-9]')
+
+    def test_a_full_store_is_not_retried(self):
+        member = self.call("maintenance/status")["header"]["member_id"]
+        self.call("maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=member)
+        self.start("config", "workers", "1").fails("database space exceeded")
+
+    @limited("watches = 0")
+    def test_a_refused_watch_is_retried_after_a_pause(self):
+        watcher = self.start("config")
+        watcher.expect("loaded {}")
+        start, seen = time.monotonic(), len(watcher.lines)
+        wait_until(lambda: len(watcher.lines) > seen + 10, "ten more reloads")
+        self.assertGreater(time.monotonic() - start, 1.5)
+
+    def test_a_session_that_is_cut_off_reports_its_loss(self):
+        network = self.enterContext(Network(self.members, "never sent"))
+        instance = self.start("discovery", "a:1", network=network)
+        wait_until(lambda: self.values("/services/"), "the registration")
+        network.flowing.clear()
+        start = time.monotonic()
+        instance.expect("lost the lease")
+        self.assertLess(time.monotonic() - start, 13)  # the TTL is 10 s, and Go's client checks it once a second
+        wait_until(lambda: not self.values("/services/"), "the lease to expire")
+        network.cut()
+        wait_until(lambda: self.values("/services/") == ["a:1"], "the next registration")
+
+    def test_an_endpoint_may_have_ipv6_or_tls(self):
+        network = self.enterContext(Network(self.members, "never sent", host="[::1]"))
+        member = self.enterContext(Member(BINARY, tls=True))
+        trust = {"SSL_CERT_FILE": member.ca[0], "REQUESTS_CA_BUNDLE": member.ca[0]}
+        for endpoint in (network.endpoints[0], member.url):
+            with self.subTest(endpoint):
+                watcher = self.start("config", endpoints=[endpoint], **trust)
+                watcher.expect("loaded {}")
+                self.start("config", "workers", "1", endpoints=[endpoint], **trust).finish()
+                watcher.expect(r'changed {"/config/workers": ?"1"}')
+        doubter = self.start("config", endpoints=[member.url])
+        wait_until(lambda: "certificate" in doubter.describe(), "a message about the unknown CA")
+
+    def test_a_key_without_a_lease_blocks_the_lock_until_it_is_deleted(self):
+        self.put("/locks/report/config", "x")
+        waiter = self.start("lock")
+        wait_until(lambda: any("\netcd_debugging_mvcc_watcher_total 1\n" in member.get("/metrics")[2]
+                               for member in self.members), "the waiter's watch")
+        self.assertEqual(waiter.lines, [])
+        self.call("kv/deleterange", key=encode("/locks/report/config"))
+        waiter.expect(r"token \d+")
 
 
 class Go(Recipes, unittest.TestCase):
