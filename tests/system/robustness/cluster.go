@@ -48,6 +48,7 @@ type cluster struct {
 	server    string
 	listeners []net.Listener
 	highest   map[string]float64 // of each metric, over all members and their restarts
+	upgraded  time.Time
 }
 
 func pause(ctx context.Context, duration time.Duration) {
@@ -100,7 +101,7 @@ func newCluster(p plan, folder string) (*cluster, error) {
 		plugins := p.plugins
 		if plugins == "" {
 			plugins = filepath.Join(folder, "plugins.toml")
-			if err := os.WriteFile(plugins, []byte(p.pluginsFile()), 0o644); err != nil {
+			if err := os.WriteFile(plugins, []byte(p.pluginsText), 0o644); err != nil {
 				return c, err
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +27,13 @@ const (
 var controls = []string{staleRead, lostEvent, lostWrite}
 
 var controlFaults = map[string]string{staleRead: "cut-first", lostEvent: "transfer", lostWrite: "roll-back"}
+
+var controlValidators = map[string]string{staleRead: "linearization", lostEvent: "watch", lostWrite: "linearization"}
+
+// finds holds only for a violation from the control's own validator, since another one would not show that it works.
+func (v verdict) finds(control string) bool {
+	return control != "" && v.outcome == violation && strings.HasPrefix(v.detail, controlValidators[control]+":")
+}
 
 var faultsOfControls = []fault{
 	{"cut-first", func(s scene) error { return s.isolate(s.members[0], true, true) }},

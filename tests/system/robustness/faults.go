@@ -63,6 +63,8 @@ var faults = []fault{
 				return err
 			}
 		}
+		clear(s.highest) // the new server must reach the round's path itself
+		s.upgraded = time.Now()
 		return nil
 	}},
 }
@@ -109,7 +111,9 @@ func (s scene) isolate(m *member, inbound, outbound bool) error {
 	}
 	s.last()
 	s.last()
-	s.network.heal()
+	if s.network.heal() == 0 {
+		return fmt.Errorf("%w: the cut of %s has held no bytes", errNotReached, m.name)
+	}
 	return nil
 }
 

@@ -22,6 +22,11 @@ func callOf(operation porcupine.Operation) *call {
 // isUnanswered holds for every error, because the model takes none for a proof that the request was not applied.
 func (c *call) isUnanswered() bool { return c.response.Error != "" }
 
+// failure also has the refusals of a compaction, which the model records as responses.
+func (c *call) failure() string { return c.response.Error + c.response.ClientError }
+
+func (c *call) readsEmptyStore() bool { return c.request.IsRead() && c.response.Revision == 1 }
+
 func callsOf(reports []report.ClientReport) iter.Seq[*call] {
 	return func(yield func(*call) bool) {
 		for _, one := range reports {
@@ -39,4 +44,19 @@ func watchesOf(reports []report.ClientReport) (watches []model.WatchOperation) {
 		watches = append(watches, one.Watch...)
 	}
 	return watches
+}
+
+func watchResponsesOf(reports []report.ClientReport) (responses []model.WatchResponse) {
+	for _, watch := range watchesOf(reports) {
+		responses = append(responses, watch.Responses...)
+	}
+	return responses
+}
+
+// lastRevisionOf is 0 for a response without events.
+func lastRevisionOf(response model.WatchResponse) (revision int64) {
+	for _, event := range response.Events {
+		revision = max(revision, event.Revision)
+	}
+	return revision
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"time"
 
@@ -48,32 +49,69 @@ func judge(reports []report.ClientReport, isUnique bool, patience time.Duration,
 	}
 	result := validate.ValidateAndReturnVisualize(log, validate.Config{ExpectRevisionUnique: isUnique},
 		withFewerUnknowns(reports), persisted, patience)
+	failure := result.Error()
 	switch result.Linearization.Status {
 	case validate.Timeout, validate.DeadlineExceeded:
-		return verdict{inconclusive, fmt.Sprintf("the search for a linearization has taken over %s", patience)}
+		if err := checkWithoutSearch(log, isUnique, reports, persisted); err != nil {
+			return verdict{violation, err.Error()}
+		}
+		failure = fmt.Errorf("the search for a linearization has taken over %s", patience)
 	case validate.Failure:
 		picture := filepath.Join(folder, "history.html")
 		if err := porcupine.VisualizePath(result.Linearization.Model, result.Linearization.Info, picture); err != nil {
-			return verdict{violation, fmt.Sprintf("%v (no picture: %v)", result.Error(), err)}
+			failure = fmt.Errorf("%w (no picture: %w)", failure, err)
 		}
 	}
-	if err := result.Assumptions.Error(); err != nil {
-		return verdict{inconclusive, err.Error()}
-	}
-	if err := result.Error(); err != nil {
-		return verdict{violation, err.Error()}
+	statuses := []validate.ResultStatus{result.Linearization.Status, result.Watch.Status, result.Serializable.Status}
+	if slices.Contains(statuses, validate.Failure) {
+		return verdict{violation, failure.Error()}
 	}
 	if err := checkRefusals(reports); err != nil {
 		return verdict{violation, err.Error()}
 	}
+	if failure != nil {
+		return verdict{inconclusive, failure.Error()}
+	}
 	// A validator that was skipped reports no error.
-	for _, status := range []validate.ResultStatus{result.Linearization.Status, result.Watch.Status,
-		result.Serializable.Status} {
-		if status != validate.Success {
-			return verdict{inconclusive, "a validator has not run"}
-		}
+	if slices.Contains(statuses, validate.Unknown) {
+		return verdict{inconclusive, "a validator has not run"}
 	}
 	return summarize(reports)
+}
+
+// checkWithoutSearch judges the watches and the reads of old revisions, which need only the persisted requests. etcd
+// validates them only after a successful search.
+func checkWithoutSearch(log *zap.Logger, isUnique bool, reports []report.ClientReport,
+	persisted []model.EtcdRequest) error {
+	replay := model.NewReplay(persisted)
+	for one := range callsOf(reports) {
+		if one.request.Type != model.Range || one.request.Range.Revision == 0 || one.isUnanswered() {
+			continue
+		}
+		state, err := replay.StateForRevision(one.request.Range.Revision)
+		if err != nil {
+			return err
+		}
+		if _, right := state.Step(one.request); !reflect.DeepEqual(one.response.Range, right.Range) {
+			return fmt.Errorf("a read of revision %d differs from that revision", one.request.Range.Revision)
+		}
+	}
+	// The validator of watches panics at a revision that the replay lacks.
+	for _, response := range watchResponsesOf(reports) {
+		if _, err := replay.StateForRevision(lastRevisionOf(response)); err != nil {
+			return err
+		}
+	}
+	// With only the reads of the empty store, which the validators insist on, the search is trivial.
+	reports = slices.Clone(reports)
+	for i := range reports {
+		reports[i].KeyValue = slices.DeleteFunc(slices.Clone(reports[i].KeyValue), func(one porcupine.Operation) bool {
+			return !callOf(one).readsEmptyStore()
+		})
+	}
+	result := validate.ValidateAndReturnVisualize(log, validate.Config{ExpectRevisionUnique: isUnique}, reports,
+		persisted, 0)
+	return validate.RobustnessResult{Watch: result.Watch}.Error()
 }
 
 func summarize(reports []report.ClientReport) verdict {
@@ -91,6 +129,9 @@ func summarize(reports []report.ClientReport) verdict {
 		events)
 	if revisions < leastRevisions {
 		return verdict{inconclusive, "too few writes have succeeded: " + detail}
+	}
+	if err := checkKinds(slices.Collect(callsOf(reports)), watchesOf(reports)); err != nil {
+		return verdict{inconclusive, fmt.Sprintf("%v: %s", err, detail)}
 	}
 	return verdict{passed, detail}
 }
@@ -113,7 +154,7 @@ func withFewerUnknowns(reports []report.ClientReport) []report.ClientReport {
 		for _, operation := range reports[i].KeyValue {
 			one := callOf(operation)
 			switch kind := one.request.Type; {
-			case kind == model.Compact && (one.isUnanswered() || one.response.ClientError != ""):
+			case kind == model.Compact && one.failure() != "":
 				continue
 			case kind == model.LeaseGrant && one.isUnanswered():
 				continue

@@ -100,7 +100,7 @@ func runRounds(ctx context.Context, o options) (int, error) {
 		return 0, err
 	}
 	fmt.Println("Judging", planner.server)
-	counts, total := map[outcome]int{}, 0
+	counts, total, controlsFound := map[outcome]int{}, 0, 0
 	end := time.Now().Add(time.Duration(o.minutes * float64(time.Minute)))
 	for ; total == 0 || total < o.rounds || (o.rounds == 0 && time.Now().Before(end)); total++ {
 		plan := planner.plan(o.seed + uint64(total))
@@ -121,7 +121,10 @@ func runRounds(ctx context.Context, o options) (int, error) {
 		}
 		fmt.Printf("  %s\n", found)
 		counts[found.outcome]++
-		if found.outcome == passed || (o.control != "" && found.outcome == violation) {
+		if found.finds(o.control) {
+			controlsFound++
+		}
+		if found.outcome == passed || found.finds(o.control) {
 			if err := os.RemoveAll(folder); err != nil {
 				return 0, err
 			}
@@ -132,10 +135,10 @@ func runRounds(ctx context.Context, o options) (int, error) {
 	fmt.Printf("%d rounds: %d passed, %d inconclusive, %d with a violation, %d broken off\n", total, counts[passed],
 		counts[inconclusive], counts[violation], counts[brokenOff])
 	switch {
-	case o.control != "" && counts[violation] == total:
+	case o.control != "" && controlsFound == total:
 		fmt.Println("The control was found in each round, as it must be.")
 	case o.control != "":
-		fmt.Println("The control was missed.")
+		fmt.Printf("The control was missed by its validator, %q.\n", controlValidators[o.control])
 		return exitFailed, nil
 	case counts[violation]+counts[brokenOff] > 0:
 		return exitFailed, nil

@@ -17,6 +17,7 @@ type network struct {
 	mutex   sync.Mutex
 	changed *sync.Cond
 	cuts    map[[2]int]bool
+	held    int // bytes, since the last heal()
 	pids    [clusterSize]int
 	known   [clusterSize]bool // a connection was traced to this member's process
 }
@@ -35,8 +36,16 @@ func (n *network) change(edit func()) {
 }
 
 func (n *network) cut(from, to int)       { n.change(func() { n.cuts[[2]int{from, to}] = true }) }
-func (n *network) heal()                  { n.change(func() { clear(n.cuts) }) }
 func (n *network) setProcess(at, pid int) { n.change(func() { n.pids[at] = pid }) }
+
+// heal ends all cuts, and returns how many bytes they have held.
+func (n *network) heal() (held int) {
+	n.change(func() {
+		clear(n.cuts)
+		held, n.held = n.held, 0
+	})
+	return held
+}
 
 // checkProcesses fails for a server that runs as a child of the started process, where no cut or signal reaches it.
 func (n *network) checkProcesses() error {
@@ -74,6 +83,9 @@ func (n *network) relay(source io.Reader, sink net.Conn, direction [2]int) {
 	for {
 		count, err := source.Read(buffer)
 		n.mutex.Lock()
+		if n.cuts[direction] {
+			n.held += count
+		}
 		for n.cuts[direction] {
 			n.changed.Wait()
 		}

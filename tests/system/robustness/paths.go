@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -54,15 +55,21 @@ func churnLeases(ctx context.Context, client *clientv3.Client, clients int, done
 	}
 }
 
+// In a plugins.toml.
+var (
+	comment    = regexp.MustCompile(`#.*`)
+	pluginName = regexp.MustCompile(`\b(plugin|transport)["']?\s*=\s*["']((?:storage|transport|auth)-[^"']+)`)
+)
+
 // checkProofs reports what the plan has asked for, and the members' metrics do not show.
 func checkProofs(p plan, highest map[string]float64) error {
 	needed := map[string]float64{}
 	if p.path.proof != "" {
 		needed[p.path.proof] = p.path.least
 	}
-	if p.engine != "" {
-		needed["quorate_plugin_info storage-"+p.engine] = 1
-		needed["quorate_peer_transport_info transport-"+p.transport] = 1
+	metrics := map[string]string{"plugin": "quorate_plugin_info", "transport": "quorate_peer_transport_info"}
+	for _, match := range pluginName.FindAllStringSubmatch(comment.ReplaceAllString(p.pluginsText, ""), -1) {
+		needed[metrics[match[1]]+" "+match[2]] = 1
 	}
 	var missed []error
 	for name, least := range needed {

@@ -36,6 +36,7 @@ type plan struct {
 	server, firstServer string
 	isEtcd              bool
 	plugins             string // the operator's file; otherwise one is written for the engine and the transport
+	pluginsText         string // of either file
 	engine, transport   string
 	path                path
 	profile             profile
@@ -51,7 +52,8 @@ func (p plan) String() string {
 
 type planner struct {
 	options
-	isEtcd bool
+	isEtcd      bool
+	pluginsText string
 }
 
 func newPlanner(o options) (*planner, error) {
@@ -86,14 +88,19 @@ func newPlanner(o options) (*planner, error) {
 	case isEtcd && o.engine+o.plugins+o.path != "":
 		return nil, errors.New("etcd has no -engine, -plugins or -path")
 	}
-	return &planner{o, isEtcd}, nil
+	var text []byte
+	if o.plugins != "" {
+		text, err = os.ReadFile(o.plugins)
+	}
+	return &planner{o, isEtcd, string(text)}, err
 }
 
 // plan counts through the engines, paths and transports, so that any 32 consecutive seeds have each combination.
 func (p *planner) plan(seed uint64) plan {
 	random := rand.New(rand.NewPCG(seed, 0))
 	one := plan{seed: seed, server: p.server, firstServer: p.server, isEtcd: p.isEtcd, plugins: p.plugins,
-		path: paths[0], profile: profiles[seed%uint64(len(profiles))], faults: p.faults, control: p.control}
+		pluginsText: p.pluginsText, path: paths[0], profile: profiles[seed%uint64(len(profiles))], faults: p.faults,
+		control: p.control}
 	if !p.isEtcd && p.control == "" {
 		one.path = paths[(seed+seed/4)%uint64(len(paths))]
 	}
@@ -109,6 +116,7 @@ func (p *planner) plan(seed uint64) plan {
 			one.engine = engines[seed%uint64(len(engines))]
 		}
 		one.transport = []string{"grpc", "tcp"}[(seed+seed/16)%2]
+		one.pluginsText = one.pluginsFile()
 	}
 	if p.control != "" {
 		one.profile, one.faults = profiles[1], []string{controlFaults[p.control]}
@@ -116,6 +124,9 @@ func (p *planner) plan(seed uint64) plan {
 		names := slices.DeleteFunc(faultNames(), func(name string) bool { return name == upgrade && p.oldServer == "" })
 		random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 		one.faults = names[:faultsPerRound]
+		if one.faults[faultsPerRound-1] == upgrade {
+			slices.Reverse(one.faults) // or else only the old server would meet a fault
+		}
 	}
 	if slices.Contains(one.faults, upgrade) {
 		one.firstServer = p.oldServer

@@ -2,51 +2,59 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/tests/v3/robustness/model"
 	"go.etcd.io/etcd/tests/v3/robustness/report"
 )
 
+// The model records the refusal of a compaction without the prefix "etcdserver: ".
 func isCompacted(failure string) bool {
-	return strings.Contains(failure, rpctypes.ErrCompacted.Error())
+	return strings.Contains(failure, "mvcc: required revision has been compacted")
+}
+
+func isFuture(failure string) bool {
+	return strings.Contains(failure, "mvcc: required revision is a future revision")
 }
 
 // checkRefusals requires a cause for each refusal of a revision, and for each event without its previous value. etcd's
 // validators accept all of those, so a server that refused every old revision would pass them.
 func checkRefusals(reports []report.ClientReport) error {
-	var compactions, answered []*call
-	for one := range callsOf(reports) {
-		if one.request.Type == model.Compact {
-			compactions = append(compactions, one)
-		} else if !one.isUnanswered() {
-			answered = append(answered, one)
-		}
-	}
+	calls, responses := slices.Collect(callsOf(reports)), watchResponsesOf(reports)
+	// A compaction that was refused has had no effect.
+	compactions := slices.DeleteFunc(slices.Clone(calls), func(one *call) bool {
+		return one.request.Type != model.Compact || one.response.ClientError != ""
+	})
 	mayBeCompacted := func(revision, time int64) bool {
-		for _, one := range compactions {
-			if one.request.Compact.Revision > revision && one.Call < time {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(compactions, func(one *call) bool {
+			return one.request.Compact.Revision > revision && one.Call < time
+		})
 	}
-	for one := range callsOf(reports) {
-		if one.request.Type != model.Range {
+	wasSeen := func(revision, time int64) bool {
+		return slices.ContainsFunc(calls, func(one *call) bool {
+			return one.Return < time && one.response.Revision >= revision
+		}) || slices.ContainsFunc(responses, func(one model.WatchResponse) bool {
+			return one.Time.Nanoseconds() < time && lastRevisionOf(one) >= revision
+		})
+	}
+	for _, one := range calls {
+		var what string
+		var revision, needed int64
+		switch one.request.Type {
+		case model.Range:
+			what, revision, needed = "read", one.request.Range.Revision, one.request.Range.Revision
+		case model.Compact: // it is also refused at the very revision of an earlier one
+			what, revision, needed = "compaction", one.request.Compact.Revision, one.request.Compact.Revision-1
+		default:
 			continue
 		}
-		revision := one.request.Range.Revision
-		if isCompacted(one.response.Error) && !mayBeCompacted(revision, one.Return) {
-			return fmt.Errorf("a read of revision %d was refused as compacted, before any such compaction", revision)
+		if isCompacted(one.failure()) && !mayBeCompacted(needed, one.Return) {
+			return fmt.Errorf("a %s of revision %d was refused as compacted, before any such compaction", what,
+				revision)
 		}
-		if !strings.Contains(one.response.Error, rpctypes.ErrFutureRev.Error()) {
-			continue
-		}
-		for _, earlier := range answered {
-			if earlier.Return < one.Call && earlier.response.Revision >= revision {
-				return fmt.Errorf("a read of revision %d was refused as future, after a response with it", revision)
-			}
+		if isFuture(one.failure()) && wasSeen(revision, one.Call) {
+			return fmt.Errorf("a %s of revision %d was refused as future, after a response with it", what, revision)
 		}
 	}
 	for _, watch := range watchesOf(reports) {

@@ -99,7 +99,13 @@ func record(ctx context.Context, p plan, folder string) ([]report.ClientReport, 
 	if err == nil {
 		err = missed
 	}
-	if unproved := checkProofs(p, c.highest); err == nil && unproved != nil {
+	unproved := checkProofs(p, c.highest)
+	if unproved == nil && !c.upgraded.IsZero() {
+		if unproved = checkKindsSince(reports, c.upgraded.Sub(w.start)); unproved != nil {
+			unproved = fmt.Errorf("since the upgrade, %w", unproved)
+		}
+	}
+	if err == nil && unproved != nil {
 		err = fmt.Errorf("%w: %w", errNotReached, unproved)
 	}
 	return reports, err

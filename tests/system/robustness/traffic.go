@@ -23,6 +23,7 @@ const requestRate = 400
 // A workload is etcd's generators, and the clients that the rebuilding of the requests needs beside them.
 type workload struct {
 	endpoints        []string
+	start            time.Time         // the history's times count from here
 	writers, readers *client.ClientSet // the readers collect each member's events
 	running          sync.WaitGroup
 	finish           chan struct{}
@@ -35,8 +36,9 @@ type workload struct {
 // startWorkload begins with an empty cluster. Its clients end with the context at the latest.
 func startWorkload(ctx context.Context, p plan, endpoints []string) (*workload, error) {
 	ids, start, log := identity.NewIDProvider(), time.Now(), zap.NewNop()
-	w := &workload{endpoints: endpoints, writers: client.NewSet(ids, start), readers: client.NewSet(ids, start),
-		finish: make(chan struct{}), lastRevision: make(chan int64, 1), collected: make(chan error, 1)}
+	w := &workload{endpoints: endpoints, start: start, writers: client.NewSet(ids, start),
+		readers: client.NewSet(ids, start), finish: make(chan struct{}), lastRevision: make(chan int64, 1),
+		collected: make(chan error, 1)}
 	if err := traffic.CheckEmptyDatabaseAtStart(ctx, log, endpoints, w.writers); err != nil {
 		return nil, err
 	}
