@@ -4,7 +4,7 @@
 #   QUORATE_PACKAGES   keeps that folder for the next run
 #   QUORATE_ANSIBLE    debian or newest; by default the runs alternate
 #   QUORATE_PLAYBOOKS  a folder of playbooks to use in place of the package's
-scripts/in-namespaces --check || exit 0
+scripts/in-namespaces --check || exit 77
 scripts/install-deps ansible-core openssh-client libwrap0 libpam-modules python3-apt python3-pip adduser
 # shellcheck source=scripts/build-release.sh
 source scripts/build-release.sh
