@@ -1,5 +1,5 @@
-// The HostNames service of auth plugins. A certificate often lists the names of all members, so the look-ups
-// run at the same time: the name of an absent member must not delay the others. [thread-safe]
+// The HostNameCheck service of auth plugins. A certificate often lists the names of all members, so the
+// look-ups run at the same time: the name of an absent member must not delay the others. [thread-safe]
 #pragma once
 
 #include <iosfwd>
@@ -24,14 +24,11 @@ std::vector<std::string> names_in_hosts(std::istream& hosts, const std::string& 
 // The names in the PTR records of a DNS response, as far as it is intact.
 std::vector<std::string> names_in_response(std::span<const unsigned char> response);
 
-class SystemHostNames final : public plugin::HostNames, public plugin::HostNameCheck {
+class SystemHostNames final : public plugin::HostNameCheck {
  public:
   using Lookup = LookupResult (*)(const std::string& text, bool reverse);
   explicit SystemHostNames(Lookup lookup = lookup_name_or_address);
 
-  bool address_has_name(plugin::ByteView ip, plugin::View<plugin::ByteView> names) noexcept override {
-    return check_address(ip, names).ok();
-  }
   plugin::Status check_address(plugin::ByteView ip, plugin::View<plugin::ByteView> names) noexcept override;
 
  private:

@@ -22,9 +22,8 @@ class Services final : public plugin::Counted<plugin::HostServices>,
       : files_(files), clock_(clock), random_(random), log_(std::move(log)) {}
 
   // What only auth plugins get. Borrowed as well.
-  void offer_to_auth(plugin::Offload* offload, plugin::HostNames* names, plugin::HostNameCheck* name_check) {
+  void offer_to_auth(plugin::Offload* offload, plugin::HostNameCheck* name_check) {
     offload_ = offload;
-    names_ = names;
     name_check_ = name_check;
   }
 
@@ -49,7 +48,6 @@ class Services final : public plugin::Counted<plugin::HostServices>,
     if (wanted == plugin::Random::kId) return random_;
     if (wanted == plugin::Log::kId) return log_.get();
     if (wanted == plugin::Offload::kId) return offload_;
-    if (wanted == plugin::HostNames::kId) return names_;
     if (wanted == plugin::HostNameCheck::kId) return name_check_;
     if (wanted == ConfigFolder::kId && !config_folder_.empty()) return static_cast<ConfigFolder*>(this);
     if (wanted == SecretOptions::kId) return static_cast<SecretOptions*>(this);
@@ -62,7 +60,6 @@ class Services final : public plugin::Counted<plugin::HostServices>,
   plugin::Random* random_;
   plugin::Ref<plugin::Log> log_;
   plugin::Offload* offload_ = nullptr;
-  plugin::HostNames* names_ = nullptr;
   plugin::HostNameCheck* name_check_ = nullptr;
   std::string config_folder_;
   mutable std::mutex mutex_;  // a plugin may parse its options again on any thread

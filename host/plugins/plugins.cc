@@ -71,8 +71,7 @@ plugin::HostServices* Plugins::services(const std::string& name, const PluginReq
   Machine& m = machine();
   const auto made = plugin::make<Services>(&m.files, &m.clock, &m.random, log_->named(name));
   if (request != nullptr) made->set_config_folder(request->config_folder);
-  if (request != nullptr && request->kind == plugin::Kind::kAuth)
-    made->offer_to_auth(auth_offload_, names, names);
+  if (request != nullptr && request->kind == plugin::Kind::kAuth) made->offer_to_auth(auth_offload_, names);
   services_.try_emplace(name, made.get());
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDelete): lasting() keeps a reference
   return lasting(made);

@@ -78,11 +78,8 @@ class LdapPlugin final : public plugin::Counted<plugin::Object>,
         return s;
       plugin::WatchExpiry* expiry = plugin::watch_expiry(completion);
       if (!rechecks_streams_.has_value() && expiry != nullptr) expiry->set_expires_watches();
-      if (rechecks_streams_.value_or(false)) {
-        plugin::VerdictOptions* verdict = plugin::verdict_options(completion);
-        if (verdict == nullptr) return Status(Code::kUnsupported, "recheck-streams needs Quorate 0.7.0");
-        verdict->set_recheck();
-      }
+      plugin::VerdictOptions* verdict = plugin::verdict_options(completion);
+      if (rechecks_streams_.value_or(false) && verdict != nullptr) verdict->set_recheck();
       auto login = std::make_unique<Login>();
       login->name.assign(name.chars(), name.size);
       login->password.assign(password.chars(), password.size);

@@ -96,16 +96,12 @@ enum class Given { kAsToken, kAsPassword };
 
 // A login cannot be verified again, so its streams end whenever its session token expires. By default, that
 // spares those that carry no values.
-Status bind_streams(const ProviderOptions& options, Given given, Completion* completion) {
+void bind_streams(const ProviderOptions& options, Given given, Completion* completion) {
   if (options.rechecks_streams.value_or(given == Given::kAsToken)) {
-    plugin::VerdictOptions* verdict = plugin::verdict_options(completion);
-    if (verdict != nullptr) verdict->set_recheck();
-    if (verdict == nullptr && options.rechecks_streams.has_value())
-      return Status(Code::kUnsupported, "recheck-streams needs Quorate 0.7.0");
+    if (plugin::VerdictOptions* verdict = plugin::verdict_options(completion)) verdict->set_recheck();
   } else if (!options.rechecks_streams.has_value()) {
     if (plugin::WatchExpiry* expiry = plugin::watch_expiry(completion)) expiry->set_expires_watches();
   }
-  return {};
 }
 
 class OidcPlugin final : public plugin::Counted<plugin::Object>,
@@ -176,7 +172,7 @@ class OidcPlugin final : public plugin::Counted<plugin::Object>,
     // The claims come first, so that a token that would be refused anyway causes no fetch.
     if (Status s = read_user(*token, provider.options, now, &user); !s.ok()) return of_provider(name, s);
     user.expires_unix_s = std::min(user.expires_unix_s, now + kCacheSeconds);
-    if (Status s = bind_streams(provider.options, given, completion); !s.ok()) return s;
+    bind_streams(provider.options, given, completion);
     const auto request = std::make_shared<const Request>(
         Request{name, std::move(*token), std::move(user), plugin::Ref<Completion>::share(completion)});
     const Status status = request->try_to_accept(*provider.keys.state().keys);

@@ -115,7 +115,6 @@ TEST(AuthCheck, NamesTheContractThatEachFaultBreaks) {
   const struct {
     std::string fault, contract, finding;
   } kCases[] = {{"no-interface", "interfaces", "none of the interfaces"},
-                {"policy-for-any-host", "interfaces", "add kNeedsAbi11"},
                 {"drops-logins", "logins-complete", "without an answer"},
                 {"quotes-the-password", "logins-complete", "contains the password"},
                 {"throws-in-verifiers", "logins-complete", "planted exception"},

@@ -52,7 +52,7 @@ export function ClientsPage({ params }: Pick<Route, "params">) {
       {/* A gateway has no route for a call that it lacks. */}
       {error?.code === Code.unimplemented || error?.code === Code.notFound ? (
         <Placeholder icon="pulse" title="This server does not count load by caller">
-          It lacks the call Inspect.Load, which etcd and older releases of Quorate do not have.
+          It lacks the call Inspect.Load, which etcd does not have.
         </Placeholder>
       ) : (
         <Await loaded={loaded} denied="This page needs the role root.">

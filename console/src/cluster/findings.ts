@@ -54,7 +54,7 @@ function isFounding(cluster: Cluster): boolean {
 
 function* checkQuorum(cluster: Cluster): Generator<Finding> {
   const voters = cluster.members.filter((member) => !member.isLearner);
-  const up = voters.filter(({ state }) => state === "up" || state === "older release").length;
+  const up = voters.filter(({ state }) => state === "up").length;
   const quorum = Math.floor(voters.length / 2) + 1;
   const count = `${up} of ${voters.length} voting members respond, and a quorum is ${quorum}.`;
   if (isLeaderless(cluster)) {
@@ -125,8 +125,6 @@ function explainAbsence(cluster: Cluster, member: Member): Finding {
   const label = labelOf(member);
   if (member.state === "unreachable")
     return error("unreachable", `${label} is unreachable.`, member.error && `Cause: ${member.error}.`);
-  if (member.state === "older release")
-    return warning("versions", `${label} runs an older release.`, "Finish the upgrade.");
   if (isFounding(cluster))
     return error("not-started", `The founder ${label} was not reached.`, "Start it, or check its peer URL.");
   const remove = `quoratectl member remove ${formatId(member.id)}`;

@@ -73,7 +73,7 @@ export interface Member {
   name: string;
   isLearner: boolean;
   clientUrls: string[];
-  state: "up" | "unreachable" | "not started" | "older release";
+  state: "up" | "unreachable" | "not started";
   report?: Report;
   /** Why an unreachable member has no report. */
   error?: string;
@@ -107,14 +107,13 @@ export interface WireInspection {
   status?: WireStatus;
   metrics?: string;
   error?: string;
-  is_older?: boolean;
 }
 
 const textOf = (base64?: string) => decodeUtf8(fromBase64(base64)) ?? fromBase64(base64);
 
 const LONGEST_NOTICE_SECONDS = 14 * 86_400;
 
-/** Members and plugins before 0.8.0 report only the earliest expiry in each file. */
+/** A channel plugin may report only the earliest expiry in each file. */
 function expiriesOf(metrics: Sample[]): Report["expiries"] {
   const due = named(metrics, "quorate_tls_file_due_timestamp_seconds");
   const ends =
@@ -158,7 +157,7 @@ export function toMember(listed: WireMember, response: WireInspection): Member {
   if (response.status) {
     return { ...member, state: "up", report: toReport(response.status, parseMetrics(textOf(response.metrics))) };
   }
-  const state = response.is_older ? "older release" : name || clientUrls.length > 0 ? "unreachable" : "not started";
+  const state = name || clientUrls.length > 0 ? "unreachable" : "not started";
   return { ...member, state, error: textOf(response.error) };
 }
 

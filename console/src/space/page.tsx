@@ -138,7 +138,7 @@ export function SpacePage({ params: { prefix = "" } }: Pick<Route, "params">) {
       </PageHeader>
       {loaded.error?.code === Code.unimplemented ? (
         <Placeholder icon="space" title="This server cannot sum sizes by prefix">
-          It lacks the call Inspect.Usage, which Quorate has since 0.3.0 and etcd does not have.
+          It lacks the call Inspect.Usage, which etcd does not have.
         </Placeholder>
       ) : (
         <Await loaded={loaded} denied="This page needs the role root.">

@@ -228,7 +228,7 @@ TABLE(QuotaUsage, "quoratepb.QuotaUsage", F(1, prefix), F(2, keys), F(3, current
       F(5, max_bytes), F(6, max_keys), F(7, is_enforced), F(8, is_counting))
 TABLE(UsageResponse, "quoratepb.UsageResponse", F(1, header), F(2, total), F(3, entries), F(4, quotas))
 TABLE(MemberRequest, "quoratepb.MemberRequest", F(1, ID), S(2, metrics))
-TABLE(MemberResponse, "quoratepb.MemberResponse", F(1, status), F(2, metrics), F(3, error), F(4, is_older))
+TABLE(MemberResponse, "quoratepb.MemberResponse", F(1, status), F(2, metrics), F(3, error))
 TABLE(LoadRequest, "quoratepb.LoadRequest", F(1, limit), F(2, order), F(3, totals))
 TABLE(LoadEntry, "quoratepb.LoadEntry", F(1, caller), F(2, is_address), F(3, prefix), F(4, is_other),
       F(5, calls), F(6, reads), F(7, writes), F(8, bytes), F(9, scanned_keys), F(10, watches), F(11, events),

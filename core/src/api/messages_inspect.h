@@ -55,7 +55,6 @@ struct MemberResponse {
   const StatusResponse* status = nullptr;
   std::string_view metrics;
   std::string_view error;
-  bool is_older = false;
   static const wire::MessageTable kTable;
 };
 

@@ -69,7 +69,6 @@ class ChunkStream {
     return {};
   }
 
-  // Without a HashKV: only a member that receives a stream from another one compares that.
   Status end() {
     if (Status s = flush(); !s.ok()) return s;
     return add_(snapshot::write_end(kStream, number_, totals_).view());

@@ -405,11 +405,6 @@ plugin::Status EngineWriter::close() {
   const uint64_t last = kept_.open_number() - 1;
   if (status.ok() && !engine_.is_poisoned() && !limits_.is_volatile && last > synced_number_)
     status = engine_.store()->sync(last);
-  // So that an older release can open the engine after a clean stop.
-  if (status.ok() && !engine_.is_poisoned() && kept_.in_parts()) {
-    status = read_state(engine_.store().get(), &state, &fresh);
-    if (status.ok()) status = remove_partial_entry(runtime_, engine_.store().get(), state, last);
-  }
   plugin::Status closed = engine_.close();
   if (engine_.is_poisoned())
     return plugin::Status(plugin::Code::kIo, "the engine had failed: " + engine_.why());

@@ -178,10 +178,8 @@ class Store {
     // The number of the view's records, and their logical_size(), are these or a little less.
     uint64_t max_records = 0, max_logical_size = 0;
   };
-  // `frozen` comes first; `hashed`, unless that failed, when HashKV of the frozen state is known (after a
-  // scan of everything, which an empty `hashed` saves). The view does not see later compactions.
-  virtual void freeze(UniqueFunction<void(const plugin::Status&, Frozen)> frozen,
-                      UniqueFunction<void(const Hash&)> hashed) = 0;
+  // The view does not see later compactions.
+  virtual void freeze(UniqueFunction<void(const plugin::Status&, Frozen)> frozen) = 0;
   // For damage that the reader of a frozen view has found; see Events::on_damage.
   virtual void report_damage(const std::string& what) = 0;
 

@@ -52,8 +52,7 @@ class StoreImpl final : public Store {
   void hash_kv_bumped(int64_t revision, int64_t bump, UniqueFunction<void(const Hash&)> done,
                       UniqueFunction<bool()> wanted) override;
   void hash_all(UniqueFunction<void(const Hash&)> done, UniqueFunction<bool()> wanted) override;
-  void freeze(UniqueFunction<void(const plugin::Status&, Frozen)> frozen,
-              UniqueFunction<void(const Hash&)> hashed) override;
+  void freeze(UniqueFunction<void(const plugin::Status&, Frozen)> frozen) override;
   void report_damage(const std::string& what) override { parts_.engine.report_damage(what); }
   std::optional<Proof> proof(int64_t from, int64_t to) const override {
     return parts_.writer.ledger().proof(from, to);

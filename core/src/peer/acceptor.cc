@@ -23,11 +23,6 @@ void finish(plugin::ServerWriter* writer, const RpcError& error) {
   writer->finish(static_cast<uint32_t>(error.grpc_code), {error.text.data(), error.text.size()}, {});
 }
 
-// No header has this value.
-std::string connection_key(plugin::Connection* connection) {
-  return "\n" + std::to_string(connection->info().id);
-}
-
 std::string_view principal_of(plugin::Connection* connection) {
   const plugin::ByteView principal = connection->info().principal;
   return {principal.chars(), principal.size};
@@ -99,8 +94,7 @@ class Acceptor::HelloStream final : public Stream {
     if (!decode({said.chars(), said.size()}, &hello)) {
       return finish_with({GrpcCode::kInvalidArgument, "the handshake is malformed"});
     }
-    if (owner_->abort_if_ambiguous(connection_.get())) return leave();
-    key_ = hello.handshake != 0 ? sender_name(hello) : connection_key(connection_.get());
+    key_ = sender_name(hello);
     if (owner_->admitted_.contains(key_))
       return finish_with({GrpcCode::kFailedPrecondition, "this handshake is open already"});
     const plugin::ByteView remote = connection_->info().remote_address;
@@ -209,36 +203,19 @@ void Acceptor::on_call(const plugin::CallInfo& info, plugin::ServerWriter* write
     *out = new HelloStream(this, info, writer);
     return;
   }
-  const std::string_view sender = sender_of(info);
-  const auto at = sender.empty() ? admitted_.find(connection_key(info.connection)) : admitted_.find(sender);
+  const auto at = admitted_.find(sender_of(info));
   const auto refuse = [writer](const char* why) { finish(writer, {GrpcCode::kFailedPrecondition, why}); };
-  if (at == admitted_.end() || sender.starts_with('\n'))
-    return refuse(sender.empty() ? "this connection has not sent a handshake"
-                                 : "the call names no open handshake");
+  if (at == admitted_.end()) return refuse("the call names no open handshake");
   const std::shared_ptr<Admission> admission = at->second;
   if (admission->principal != principal_of(info.connection))
     return refuse("the call and its handshake came with different certificates");
-  const bool is_second_stream = method == kMessagesMethod && admission->messages != nullptr;
-  if ((!sender.empty() || is_second_stream) && abort_if_ambiguous(info.connection))
-    return refuse("the connection is shared with a member of an older release");
-  if (is_second_stream) return refuse("the handshake has a stream of messages already");
+  if (method == kMessagesMethod && admission->messages != nullptr)
+    return refuse("the handshake has a stream of messages already");
   if (method == kMessagesMethod) {
     *out = new MessagesStream(this, info, writer, admission);
   } else {
     *out = new UnaryStream(this, info, writer, admission);
   }
-}
-
-// For a call that is known not to belong to the connection's own handshake, if it has one.
-bool Acceptor::abort_if_ambiguous(plugin::Connection* connection) {
-  const auto at = admitted_.find(connection_key(connection));
-  if (at == admitted_.end()) return false;
-  const std::shared_ptr<Admission> admission = at->second;
-  admitted_.erase(at);  // the transport may still deliver what it has read
-  if (admission->messages != nullptr) admission->messages->finish_with({});
-  hooks_.on_ambiguous(admission->member);
-  connection->close(plugin::CloseMode::kAbort);
-  return true;
 }
 
 bool Acceptor::knows_another(MemberId member, uint64_t boot) const {

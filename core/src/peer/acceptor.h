@@ -1,8 +1,7 @@
 // The called side of peer connections: who has said Hello, and the frames that come in.
 //
 // [loop] Belongs to the listeners of role peer; its owner gives it calls whose method begins with
-// kServicePrefix. A call counts for the handshake that it names, on whichever connection it comes. Members
-// before 0.4.0 name none, so each of their handshakes must have a connection to itself.
+// kServicePrefix. A call counts for the handshake that it names, on whichever connection it comes.
 #pragma once
 
 #include <functional>
@@ -41,8 +40,6 @@ class Acceptor {
     std::function<void(MemberId from)> on_left;
     // A frame that was not what was sent. The connection is aborted.
     std::function<void(MemberId from, const char* what)> on_damage;
-    // A member that names no handshake shares its connection, which is aborted.
-    std::function<void(MemberId)> on_ambiguous;
     // For the metrics: bytes of a message, received or sent.
     std::function<void(MemberId, uint64_t received, uint64_t sent)> on_traffic;
   };
@@ -71,10 +68,8 @@ class Acceptor {
     Stream* messages = nullptr;  // while that stream is open
   };
 
-  bool abort_if_ambiguous(plugin::Connection* connection);
-
   const Hooks hooks_;
-  // By sender_name(), or by connection for a member that names no handshake.
+  // By sender_name().
   std::map<std::string, std::shared_ptr<Admission>, std::less<>> admitted_;
   uint64_t last_stream_ = 0;
   std::map<uint64_t, Stream*> streams_;  // open ones; they know when this goes

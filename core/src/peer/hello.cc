@@ -41,14 +41,14 @@ std::string encode(const Hello& hello) {
     if (hello.urls[i].size() <= kMaxText) out.bytes_field(12, hello.urls[i]);
   }
   out.varint_field(13, hello.handshake);
-  if (hello.priority) out.varint_field(14, *hello.priority + 1);
+  out.varint_field(14, hello.priority + 1);
   out.varint_field(15, hello.verifies_digest);
   out.varint_field(16, hello.is_copy);
   return finish(out);
 }
 
 bool decode(std::string_view bytes, Hello* out) {
-  *out = Hello{.oldest = 0, .newest = 0};
+  *out = Hello{.oldest = 0, .newest = 0, .verifies_digest = false};
   wire::FieldReader fields(bytes);
   while (fields.next()) {
     if (fields.is_bytes()) {
@@ -163,11 +163,19 @@ std::optional<api::RpcError> judge(const Hello& hello, ClusterId cluster, Member
   auto refuse = [](std::string text) {
     return api::RpcError{GrpcCode::kFailedPrecondition, std::move(text)};
   };
-  if (hello.oldest > kNewestVersion || hello.newest < kOldestVersion || hello.oldest > hello.newest) {
+  // Not by `oldest`, which is 1 for a member of 0.10.0 whose cluster uses no later feature.
+  if (hello.newest < kOldestVersion || (hello.newest == kOldestVersion && !hello.verifies_digest)) {
+    return refuse("member " + hex(hello.from.value) +
+                  " runs Quorate 0.4.0 or earlier, which cannot be in a cluster with " QUORATE_VERSION
+                  ". Upgrade all members to 0.10.0 first, or stop them all and upgrade them together");
+  }
+  if (hello.oldest > kNewestVersion || hello.oldest > hello.newest) {
     return refuse("peer protocol versions " + std::to_string(hello.oldest) + " to " +
                   std::to_string(hello.newest) + " are not supported; this member supports " +
                   std::to_string(kOldestVersion) + " to " + std::to_string(kNewestVersion));
   }
+  if (hello.handshake == 0 || hello.boot == 0)
+    return api::RpcError{GrpcCode::kInvalidArgument, "the handshake is malformed"};
   if (hello.cluster != cluster) {
     return refuse("cluster ID mismatch: member " + hex(hello.from.value) + " is in cluster " +
                   hex(hello.cluster.value) + ", member " + hex(self.value) + " in cluster " +

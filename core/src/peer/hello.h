@@ -14,23 +14,9 @@ namespace quorate::peer {
 
 // Versions of the peer protocol that this build speaks. A cluster is upgraded member by member: the highest
 // version that both sides know is spoken.
-inline constexpr uint32_t kOldestVersion = 1;
-// The messages of version 1. Its members can also apply entries for users and roles, which older ones would
-// skip.
-inline constexpr uint32_t kAuthVersion = 2;
-// The same, and entries for the keys of the v2 API.
-inline constexpr uint32_t kV2ApiVersion = 3;
-// The same, and lease checkpoints.
-inline constexpr uint32_t kLeaseCheckpointVersion = 4;
-// The same, and the entries of a standby.
-inline constexpr uint32_t kStandbyVersion = 5;
-inline constexpr uint32_t kNewestVersion = 5;
-
-// Those that a member offers and accepts. The oldest rises once its cluster uses what a later one has added.
-struct Versions {
-  uint32_t oldest = kOldestVersion;
-  uint32_t newest = kNewestVersion;
-};
+// Version 6 has the messages of version 5, and tells 0.11.0 from the releases before it.
+inline constexpr uint32_t kOldestVersion = 5;
+inline constexpr uint32_t kNewestVersion = 6;
 
 // What one member can prove, or remembers, to have been promised by a member.
 struct Promised {
@@ -47,29 +33,28 @@ struct Hello {
   plugin::Lane lane = plugin::Lane::kControl;
   std::string
       node_id;  // of the caller's log: tells a wiped or copied data directory from the one that was known
-  std::string version;  // of the caller's software, for logs and the cluster's version: "3.7.1"
+  std::string version;  // of the caller's Quorate, for logs
   // What the caller can prove to have promised: a disk that was set back has promised less than others
   // remember.
   Term term;
   Index last_index;
-  uint64_t boot =
-      0;  // of the calling process: tells two that run on copies of one data directory; 0: not told
+  uint64_t boot = 0;  // of the calling process: tells two that run on copies of one data directory
   // Where the caller is reached, for who does not know it yet. Those that are too long or too many are left
   // out.
   std::vector<std::string> urls;
-  // A random number, which the calls of this handshake name (kSenderHeader). 0: they name none.
-  uint64_t handshake = 0;
-  std::optional<uint32_t> priority;  // as a leader, 0 to 9; none before 0.5.0
-  bool verifies_digest = false;      // of a snapshot, and so needs no HashKV; since 0.5.0
-  bool is_copy = false;              // some member has refused its directory with kCopyText; since 0.7.0
-  std::string address;               // of the connection, without the port; not sent
+  uint64_t handshake = 0;  // a random number, which the calls of this handshake name (kSenderHeader)
+  uint32_t priority = 0;   // as a leader, 0 to 9
+  // Always set. Without it, 0.10.0 takes the caller for 0.4.0 or earlier, and so does judge().
+  bool verifies_digest = true;
+  bool is_copy = false;  // some member has refused its directory with kCopyText
+  std::string address;   // of the connection, without the port; not sent
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 
 struct Welcome {
   uint32_t version = 0;  // of the protocol, as spoken from here on
   std::string node_id;
-  std::string software;
+  std::string software;  // as Hello::version
   // What the called member remembers of the caller's promises; 0: nothing.
   Term known_term;
   Index known_index;
@@ -84,7 +69,7 @@ struct Welcome {
   Term last_term;
   Index last_index;
   uint64_t voters = 0;
-  uint64_t boot = 0;             // as in a Hello; since 0.7.0
+  uint64_t boot = 0;             // as in a Hello
   bool confirms_caller = false;  // the calling process answers at its member's peer URL
   friend bool operator==(const Welcome&, const Welcome&) = default;
 };

@@ -526,7 +526,6 @@ void Link::ask(uint64_t deadline_ns, Reply done) {
 }
 
 void Link::on_arrival(const api::RpcError& error, const plugin::Buffer& reply, uint64_t sent) {
-  if (error.grpc_code == api::GrpcCode::kUnimplemented) return;  // an older version: not on this connection
   uint64_t arrived = 0;
   if (!error.ok() || !decode_received(reply, &arrived)) {
     // Behind entries a question may wait for long, and their lane needs no calls.

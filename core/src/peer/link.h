@@ -60,7 +60,7 @@ class Link {
   // moves tells the cluster first, and listens there only after a restart. None: it is given up.
   void set_urls(std::vector<std::string> urls);
   bool is_open() const { return open_; }
-  // Of the process at the other end. 0: the link is not open, or that is of a release before 0.7.0.
+  // Of the process at the other end. 0: the link is not open.
   uint64_t boot() const { return open_ ? boot_ : 0; }
   // Connects again if the link is open to another process.
   void expect_boot(uint64_t expected);

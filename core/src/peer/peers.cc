@@ -103,15 +103,6 @@ Peers::Peers(const Runtime& runtime, Dialer& dialer, Self self, Hooks hooks)
                            {{kPeerField, from}, {"detail", what}});
                  if (auto* metrics = counters(from)) ++metrics->receive_failures;
                },
-           .on_ambiguous =
-               [this](MemberId member) {
-                 constexpr char kText[] =
-                     "a proxy shares the connection of a member of an older release; closing it";
-                 if (std::exchange(last_refusal_, kText) == kText) return;
-                 log_error(runtime_.log, kText,
-                           {{kPeerField, member},
-                            {"action", "upgrade that member, or proxy the peer port as plain TCP"}});
-               },
            .on_traffic =
                [this](MemberId member, uint64_t received, uint64_t sent) {
                  const auto at = peers_.find(member);
@@ -186,10 +177,7 @@ void Peers::forget(MemberId member) {
 
 Hello Peers::hello_to(MemberId member, Lane lane) const {
   const Promised own = hooks_.own_promises();
-  const Versions versions = hooks_.versions ? hooks_.versions() : Versions();
-  return {.oldest = versions.oldest,
-          .newest = versions.newest,
-          .cluster = self_.cluster,
+  return {.cluster = self_.cluster,
           .from = self_.member,
           .to = member,
           .lane = lane,
@@ -200,7 +188,6 @@ Hello Peers::hello_to(MemberId member, Lane lane) const {
           .boot = boot_,
           .urls = hooks_.own_urls ? hooks_.own_urls() : std::vector<std::string>(),
           .priority = self_.priority,
-          .verifies_digest = true,
           .is_copy = is_copy_};
 }
 
@@ -221,7 +208,9 @@ std::unique_ptr<Link> Peers::link_to(MemberId member, Lane lane) {
     }
     if (lane != Lane::kControl) return;
     at->second->connected_since_ns = runtime_.executor->clock().monotonic_ns();
-    log_info(runtime_.log, kConnectedText, {{kPeerField, member}});
+    // In version 5, `software` is etcd's version.
+    const std::string_view release = welcome.version > 5 ? welcome.software : std::string_view();
+    log_info(runtime_.log, kConnectedText, {{kPeerField, member}, LogField::if_present("release", release)});
     if (hooks_.on_welcome) hooks_.on_welcome(member, welcome);
     expect_calls(member);
   };
@@ -342,14 +331,6 @@ std::optional<api::RpcError> Peers::judge_hello(const Hello& hello, Welcome* wel
                      &welcome->version);
   if (error && (error->text == kRemovedText || error->text == kLeftBehindText))
     conflicts_.on_refusal(hello.from, hello.boot, runtime_.executor->clock().monotonic_ns());
-  const Versions versions = hooks_.versions ? hooks_.versions() : Versions();
-  welcome->version = std::min(welcome->version, versions.newest);
-  if (!error && welcome->version < std::max(versions.oldest, hello.oldest)) {
-    error = api::RpcError{api::GrpcCode::kFailedPrecondition,
-                          "the cluster uses features that need peer protocol " +
-                              std::to_string(std::max(versions.oldest, hello.oldest)) +
-                              ": upgrade the member that runs an older release"};
-  }
   if (!error && !knows(hello.from, hello.node_id))
     error = api::RpcError{api::GrpcCode::kPermissionDenied, std::string(kOtherDirectoryText)};
   if (!error) error = judge_twin(hello, welcome);

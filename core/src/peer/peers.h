@@ -24,7 +24,7 @@ struct Self {
   MemberId member;
   std::string node_id;   // of the log
   std::string software;  // version
-  std::optional<uint32_t> priority{};
+  uint32_t priority = 0;
   bool is_copy = false;  // as Hooks::on_copy last said, before this start
 };
 
@@ -39,7 +39,6 @@ class Peers {
     // Fills in what a Welcome says of this member's log; may be empty.
     std::function<void(MemberId, Welcome*)> tell_log;
     std::function<std::vector<std::string>()> own_urls;  // may be empty: nobody is told
-    std::function<Versions()> versions;                  // may be empty: all of this build
     std::function<bool()> had_leader;                    // since the start
     // The node_id that the cluster knows of a member; empty: none yet. Whoever comes with another one is
     // refused, and nothing is sent to it.

@@ -13,14 +13,9 @@ TwinGuard::Verdict TwinGuard::judge(const Hello& hello, const std::vector<std::s
                                     bool has_rival) {
   if (!has_rival && !hello.is_copy && !keeps_out(hello.from, hello.boot)) return Verdict::kNoTwin;
   Dispute& dispute = dispute_of(hello.from, urls);
-  if (hello.boot != 0 && hello.boot == dispute.probe->boot()) {
+  if (hello.boot == dispute.probe->boot()) {
     dispute.refused.erase(hello.boot);
     return Verdict::kAtPeerUrl;
-  }
-  // An older release does not report which process responds at the URL, and it may be this one.
-  if (!has_rival && !hello.is_copy && dispute.probe->is_open() && dispute.probe->boot() == 0) {
-    dispute.refused.erase(hello.boot);
-    return Verdict::kNoTwin;
   }
   if (dispute.refused.size() == kMaxRefused && !dispute.refused.contains(hello.boot)) return Verdict::kSecond;
   const auto [entry, is_new] = dispute.refused.try_emplace(hello.boot, Refused{hello.address});
@@ -28,7 +23,7 @@ TwinGuard::Verdict TwinGuard::judge(const Hello& hello, const std::vector<std::s
   if (is_new) probe(hello.from, dispute);
   Refused& refused = entry->second;
   refused.last_ns = now_ns();
-  const bool another_responds = hello.boot != 0 && dispute.probe->boot() != 0;
+  const bool another_responds = dispute.probe->boot() != 0;
   refused.is_copy = refused.is_copy || hello.is_copy || another_responds;
   return refused.is_copy ? Verdict::kCopy : Verdict::kSecond;
 }

@@ -130,15 +130,12 @@ void Server::assemble_leases() {
     check_caller(context_, call, api::MethodId::kLeaseKeepAlive, wire::encode_to_buffer(request),
                  std::move(done));
   };
-  const auto check_versions = [this] {
-    return context_.admin().require_protocol(peer::kLeaseCheckpointVersion, "lease checkpoints");
-  };
   leases_ = std::make_unique<LeaseKeeper>(
       LeaseKeeper::Parts{*env_.runtime.executor, state_.lessor, *r.member_health, *r.proposals, *r.reads,
                          *r.apply_queue, state_.auth, state_.standby, state_.alarms, status_, *env_.metrics,
                          authorize},
-      LeaseCheckpointer::Parts{*r.scheduler, env_.runtime.log, state_.lessor, *r.proposals, status_,
-                               env_.options.lease_checkpoint_interval_ns, started_ns_, check_versions});
+      LeaseCheckpointer::Parts{*r.scheduler, state_.lessor, *r.proposals, status_,
+                               env_.options.lease_checkpoint_interval_ns, started_ns_});
 }
 
 }  // namespace quorate::server

@@ -6,7 +6,6 @@
 
 #include "server/disk/force_marker.h"
 #include "server/disk/member_check.h"
-#include "server/disk/rollback_guard.h"
 #include "server/replication/cluster.h"
 #include "server/root_setup.h"
 #include "server/state/members_record.h"
@@ -194,9 +193,7 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   if (membership.members().size() != 1 && env_.host.dialer == nullptr)
     return Status(Code::kUnsupported, "a cluster of several members needs a peer transport");
   storage_.metadata = log.metadata;
-  storage_.wal->require_version(wal_version_for_state(recovered.meta));
   if (Status s = state_.load(log.base.members, recovered, env_.now_ns()); !s.ok()) return s;
-  storage_.wal->require_version(wal_version_for_entries(log.entries));
   if (forces_) {
     if (Status s = force_new_cluster(&log); !s.ok()) return s;
   }

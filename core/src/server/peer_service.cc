@@ -32,7 +32,6 @@ Cluster::Hooks PeerService::cluster_hooks() {
     }
     return true;
   };
-  hooks.versions = [this] { return peer::Versions{state_.required_protocol(), env_.newest_protocol}; };
   hooks.on_contradicted = [this] { repair_.on_contradicted(); };
   hooks.on_leaderless = [this] {
     context_.calls().finish_if(

@@ -75,7 +75,6 @@ class ReadyGate {
   const Hooks hooks_;
   RootSetup root_setup_{
       {parts_.env, parts_.status, parts_.state, parts_.proposals},
-      context_.admin(),
       {.is_caught_up = [this] { return caught_up_; }, .on_done = [this] { on_root_set_up(); }}};
   uint64_t attempts_ = 0;    // to catch up; only the latest counts
   uint32_t publishing_ = 0;  // proposals that readiness waits for

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "peer/methods.h"
 #include "server/disk/log_repair.h"
-#include "server/disk/rollback_guard.h"
 #include "server/rpc/dispatcher.h"
 #include "telemetry/log.h"
 
@@ -115,7 +114,6 @@ Snapshots::Hooks StateRepair::snapshot_hooks() {
     auto at = leader->members.find(member);
     return at != leader->members.end() && at->second.state == raft::ProgressState::kSnapshot;
   };
-  hooks.needs_hash = [this](MemberId member) { return !parts_.cluster->verifies_digest(member); };
   hooks.call = [this](MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns,
                       peer::Reply done) {
     parts_.cluster->peers()->call_bulk(to, method, std::move(request), deadline_ns, std::move(done));
@@ -162,7 +160,6 @@ void StateRepair::install(Received received) {
       },
       api::rpc_error(api::Error::kTimeout));
 
-  parts_.wal->require_version(wal_version_for_state(received.recovered.meta));
   const Status status =
       parts_.state.replace({std::move(received.store), received.directory}, received.members,
                            received.recovered, parts_.env.now_ns(), &replaced_.emplace_back());
@@ -334,7 +331,7 @@ void StateRepair::on_snapshot_request(MemberId member, std::string_view log) {
   const bool lost_log = log.starts_with(kRelearns);
   if (lost_log) log.remove_prefix(std::min(log.size(), kRelearns.size() + 1));
   Index known;
-  std::from_chars(log.data(), log.data() + log.size(), known.value);  // an older version says nothing
+  std::from_chars(log.data(), log.data() + log.size(), known.value);
   if (lost_log) {
     parts_.raft->log_lost(member, known);
     return parts_.scheduler->schedule();

@@ -75,12 +75,9 @@ void RootSetup::step() {
   if (!hooks_.is_caught_up() || !parts_.status.is_state_good()) return step_later();
   const std::optional<std::string> change = next_change();
   if (!change) return finish();
-  auto error = admin_.require_protocol(peer::kAuthVersion, "users and roles");
-  if (!error) {
-    // Without an identity, so that it is refused if it arrives after authentication was enabled.
-    error = parts_.proposals->propose(encode_entry(EntryKind::kAuthChange, *change),
-                                      [this](Outcome&) { step_later(); });
-  }
+  // Without an identity, so that it is refused if it arrives after authentication was enabled.
+  const auto error = parts_.proposals->propose(encode_entry(EntryKind::kAuthChange, *change),
+                                               [this](Outcome&) { step_later(); });
   if (!error) return;
   if (std::exchange(last_error_, error->text) != error->text)
     log_warn(parts_.env.runtime.log, "cannot enable authentication yet", {{"error", error->text}});

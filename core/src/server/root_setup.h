@@ -15,8 +15,6 @@
 
 namespace quorate::server {
 
-class Admin;
-
 // Records the pending set-up of a member that is about to be founded, or drops a leftover one. Durable when
 // it returns.
 plugin::Status save_root_setup(const MemberEnv& env, bool is_founder);
@@ -41,8 +39,7 @@ class RootSetup {
     std::function<bool()> is_caught_up;
     std::function<void()> on_done;  // a pending set-up has ended, with or without success
   };
-  RootSetup(const Parts& parts, const Admin& admin, Hooks hooks)
-      : parts_(parts), admin_(admin), hooks_(std::move(hooks)) {}
+  RootSetup(const Parts& parts, Hooks hooks) : parts_(parts), hooks_(std::move(hooks)) {}
 
   bool is_pending() const { return parts_.status.is_root_setup_pending(); }
   // The member has caught up. Only the first call has an effect.
@@ -57,7 +54,6 @@ class RootSetup {
   void warn_if_open() const;
 
   const Parts parts_;
-  const Admin& admin_;
   const Hooks hooks_;
   TimerId timer_ = 0;
   bool has_started_ = false;

@@ -14,7 +14,7 @@ using plugin::ByteView;
 using plugin::Code;
 using plugin::Status;
 
-constexpr uint64_t kTotalsBytes = 8 * mvcc::kKeyspaces + 4;
+constexpr uint64_t kTotalsBytes = 8 * mvcc::kKeyspaces + 4;  // the last four are unused
 constexpr uint64_t kLongestVarint = 10;
 
 template <typename T>
@@ -64,7 +64,6 @@ Status read_head(ByteView body, Head* out) {
 Status read_totals(ByteView body, Totals* out) {
   if (body.size != kTotalsBytes) return damaged("end has " + std::to_string(body.size) + " bytes");
   for (uint32_t i = 0; i < mvcc::kKeyspaces; ++i) out->entries[i] = load<uint64_t>(body.data + 8 * i);
-  out->hash_kv = load<uint32_t>(body.data + 8 * mvcc::kKeyspaces);
   return {};
 }
 
@@ -107,9 +106,8 @@ plugin::Buffer write_head(uint64_t stream, const Head& head) {
 
 plugin::Buffer write_end(uint64_t stream, uint64_t number, const Totals& totals) {
   ChunkWriter out(ChunkKind::kEnd, stream, number, kHeaderBytes + kTotalsBytes);
-  uint8_t body[kTotalsBytes];
+  uint8_t body[kTotalsBytes] = {};
   for (uint32_t i = 0; i < mvcc::kKeyspaces; ++i) store(totals.entries[i], body + 8 * i);
-  store(totals.hash_kv, body + 8 * mvcc::kKeyspaces);
   out.append({body, sizeof body});
   return out.finish();
 }

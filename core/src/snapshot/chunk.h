@@ -1,7 +1,7 @@
 // A snapshot as a stream of chunks: everything that an engine holds for the store, in a form that no engine
 // knows and every engine takes. docs/formats.md has every byte.
 //
-//   head: the store's state, the members │ entries │ entries │ ... │ end: counts, HashKV
+//   head: the store's state, the members │ entries │ entries │ ... │ end: counts
 //
 // Each chunk carries its checksum, the stream that it belongs to and its number in it, so that a damaged,
 // lost, repeated or foreign one is noticed at once; each entry in it keeps the checksum that the store gave
@@ -37,7 +37,6 @@ struct Head {
 
 struct Totals {
   std::array<uint64_t, mvcc::kKeyspaces> entries{};
-  uint32_t hash_kv = 0;  // etcd's HashKV at the state's revision; 0 for a receiver that does not use it
   friend bool operator==(const Totals&, const Totals&) = default;
 };
 

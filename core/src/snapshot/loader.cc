@@ -117,7 +117,7 @@ Status Loader::finish(ByteView body) {
   Status status = write({{plugin::WriteKind::kPut, mvcc::kMetaKeyspace, mvcc::bytes_of(mvcc::kStateKey),
                           mvcc::bytes_of(bytes)}});
   if (status.ok() && store_ != nullptr) status = store_->sync(mark_);
-  if (status.ok()) totals_ = totals;
+  is_complete_ = status.ok();
   return status;
 }
 

@@ -26,10 +26,9 @@ class Loader {
   uint64_t next() const { return next_; }  // the number of the chunk that add() wants
   uint64_t records() const { return entries_[mvcc::kRecordsKeyspace]; }  // so far
   uint64_t digest() const { return digest_; }                            // as mvcc::Recovered has it
-  bool complete() const { return totals_.has_value(); }
+  bool complete() const { return is_complete_; }
   // REQUIRES: next() > 0; complete().
   const Head& head() const { return head_; }
-  const Totals& totals() const { return *totals_; }
 
  private:
   struct Batch {
@@ -54,7 +53,7 @@ class Loader {
   std::string key_;
   std::string part_;      // of a value that is not whole yet ...
   uint64_t part_of_ = 0;  // ... and will have this size; 0: there is none
-  std::optional<Totals> totals_;
+  bool is_complete_ = false;
 };
 
 }  // namespace quorate::snapshot

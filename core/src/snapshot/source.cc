@@ -95,7 +95,7 @@ Source::Source(uint64_t stream, mvcc::Store::Frozen frozen, std::string members,
       chunk_bytes_(std::clamp(chunk_bytes, kMinChunkBytes, kMaxChunkBytes)),
       places_(1) {}
 
-Status Source::read(uint64_t number, std::optional<uint32_t> hash_kv, plugin::Buffer* out) {
+Status Source::read(uint64_t number, plugin::Buffer* out) {
   if (number == 0) {
     *out = write_head(stream_, head_);
     return {};
@@ -110,8 +110,7 @@ Status Source::read(uint64_t number, std::optional<uint32_t> hash_kv, plugin::Bu
       if (at != number) return Status(Code::kNotFound, "the snapshot ends with chunk " + std::to_string(at));
       if (const auto& contents = head_.state.contents; contents && contents->records != place.records)
         return Status(Code::kCorruption, mvcc::describe_difference(contents->records, place.records));
-      if (!hash_kv) return Status(Code::kBusy, "the snapshot's hash is not known yet");
-      *out = write_end(stream_, number, {place.entries, *hash_kv});
+      *out = write_end(stream_, number, {place.entries});
       return {};
     }
     Place next;

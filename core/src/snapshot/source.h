@@ -20,10 +20,9 @@ class Source {
   Source(uint64_t stream, mvcc::Store::Frozen frozen, std::string members,
          uint64_t chunk_bytes = kMaxChunkBytes);
 
-  // Errors: busy (it is the end, and `hash_kv` is not known yet), not_found (far behind the last chunk that
-  // was read, or behind the end), view_expired (the engine was reopened: a new snapshot is needed),
-  // corruption (a record is damaged or missing), io.
-  plugin::Status read(uint64_t number, std::optional<uint32_t> hash_kv, plugin::Buffer* out);
+  // Errors: not_found (far behind the last chunk that was read, or behind the end), view_expired (the engine
+  // was reopened: a new snapshot is needed), corruption (a record is damaged or missing), io.
+  plugin::Status read(uint64_t number, plugin::Buffer* out);
 
   const Head& head() const { return head_; }
   uint64_t stream() const { return stream_; }

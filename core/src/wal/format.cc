@@ -319,7 +319,7 @@ HeaderCheck decode_segment_header(ByteView bytes, uint32_t copy, SegmentHeader* 
   if (load<uint32_t>(bytes.data + kCrcAt) != crc32c(bytes.data + kVersionAt, size - kVersionAt))
     return HeaderCheck::kBad;
   const auto version = load<uint32_t>(bytes.data + kVersionAt);
-  if (version < kFormatVersion || version > kNewestVersion) return HeaderCheck::kLaterVersion;
+  if (version < kOldestVersion || version > kFormatVersion) return HeaderCheck::kLaterVersion;
   *out = {};
   out->version = version;
   out->size = size;

@@ -15,15 +15,9 @@ namespace quorate::wal {
 constexpr uint64_t kSector = 512;
 // What a copy of a segment header is a multiple of: a page lost to the disk or to its cache is not both.
 constexpr uint64_t kHeaderPage = 4096;
-// A segment has version 2 only if it is made for a batch above kMaxBatchBytes, or to keep out programs that
-// know only version 1 (Wal::require_version()). Nothing else differs, so they can read any other log.
-constexpr uint32_t kFormatVersion = 1;
-constexpr uint32_t kLargeBatchVersion = 2;
-// As version 2. It keeps out programs that do not know lease checkpoints.
-constexpr uint32_t kLeaseCheckpointVersion = 3;
-// As version 2. It keeps out programs that would take a standby for an ordinary cluster.
-constexpr uint32_t kStandbyVersion = 4;
-constexpr uint32_t kNewestVersion = kStandbyVersion;
+// All versions have one layout. They differ only in batch_limit().
+constexpr uint32_t kOldestVersion = 1;
+constexpr uint32_t kFormatVersion = 4;  // of new segments
 constexpr uint64_t kHeaderFixed = 64;
 constexpr uint64_t kBatchFixed = 64;
 constexpr uint64_t kRecordFixed = 8;
@@ -32,7 +26,7 @@ constexpr uint64_t kMaxHeaderBytes = 2 << 20;  // one copy
 
 constexpr uint64_t padded(uint64_t n, uint64_t to = kSector) { return (n + to - 1) / to * to; }
 constexpr uint64_t batch_limit(uint64_t segment_bytes, uint32_t version) {
-  return version == kFormatVersion ? std::min(kMaxBatchBytes, segment_bytes / 2) : segment_bytes / 2;
+  return version == 1 ? std::min(kMaxBatchBytes, segment_bytes / 2) : segment_bytes / 2;
 }
 
 std::string segment_name(uint64_t sequence);

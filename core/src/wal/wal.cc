@@ -99,7 +99,6 @@ Status Wal::create(const Runtime& runtime, const Options& options, const Metadat
   for (uint64_t number : {next_spare, next_spare + 1})
     if (Status s = directory.make_spare(number, options.segment_bytes); !s) return s;
   SegmentHeader& header = tail.header;
-  header.version = options.version;
   header.sequence = 1;
   header.segment_bytes = options.segment_bytes;
   header.first_batch = 1;
@@ -161,7 +160,6 @@ void Wal::read(const EntryRange& range, const ReadCursor& cursor, uint64_t bytes
   writer_->read(range, cursor, bytes, std::move(done));
 }
 void Wal::idle_mark() { writer_->idle_mark(); }
-void Wal::require_version(uint32_t version) { writer_->require_version(version); }
 void Wal::allow_inline(bool allow) { writer_->allow_inline(allow); }
 bool Wal::idle() const { return writer_->idle(); }
 bool Wal::failed() const { return writer_->failed(); }

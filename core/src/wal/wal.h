@@ -90,7 +90,6 @@ struct Options {
   telemetry::WalMetrics* metrics = nullptr;        // may be null; outlives the Wal
   std::atomic<uint64_t>* waiting_since = nullptr;  // a copy of Stats::waiting_since_ns for other threads
   const std::atomic<uint64_t>* running_ns = nullptr;  // NodeEnvironment::running_ns
-  uint32_t version = 1;  // create(): as Wal::require_version(), from the first segment
   // inspect(): read what stands before a damaged header or a cut, too. The log cannot be opened then.
   bool reads_up_to_damage = false;
 };
@@ -229,10 +228,6 @@ class Wal {
   // it, so that damage to it can no longer look like a torn tail. Does nothing when that has happened, or
   // anything is in flight.
   void idle_mark();
-  // Makes the log one that a reader of older versions refuses: entries and bases that are appended from now
-  // on go into segments of at least this version, and one is begun at once. Call it again after each
-  // recover().
-  void require_version(uint32_t version);
   // Who does not lead others gains by syncing on the loop; see Options::inline_sync_limit_ns.
   void allow_inline(bool allow);
 

@@ -43,8 +43,6 @@ Writer::Writer(const Runtime& runtime, const Options& options, Ref<File> lock, R
       segments_(std::move(tail.segments)),
       segment_bytes_(tail.header.segment_bytes),
       max_batch_bytes_(tail.header.max_batch_bytes()),
-      version_(tail.header.version),
-      min_version_(options.version),
       salt_(tail.header.salt),
       offset_(tail.offset),
       next_batch_(tail.next_batch),
@@ -113,19 +111,6 @@ void Writer::idle_mark() {
   request.mark = true;
   queue_.push_back(std::move(request));
   pump();
-}
-
-void Writer::require_version(uint32_t version) {
-  if (version <= min_version_) return;
-  min_version_ = version;
-  if (version_ >= min_version_ || failed()) return;
-  queue_.emplace_back().upgrade = true;
-  pump();
-}
-
-// Votes and no-ops do not wait for a new segment, which a full disk may refuse.
-bool Writer::needs_newer_segment(const Request& r) const {
-  return version_ < min_version_ && (r.upgrade || r.batch.base || !r.own());
 }
 
 void Writer::fail(const Status& why) {
@@ -251,8 +236,7 @@ bool Writer::prepare(const Request& front) {
                                      : 0;
   const bool outgrown = next_entry_batch > max_batch_bytes_;
   // Never behind nothing: a segment holds a batch at least.
-  bool full = outgrown || needs_newer_segment(front) || front_bytes(front) > room() ||
-              (!sealed_ && buggify("wal: a segment ends early"));
+  bool full = outgrown || front_bytes(front) > room() || (!sealed_ && buggify("wal: a segment ends early"));
   size_t needed = (full ? 1 : 0) + (front.own() ? 0 : 1);
   if (spares_.size() < needed) {
     make_spare();
@@ -295,9 +279,7 @@ void Writer::rotate(uint64_t batch_bytes) {
   auto header = std::make_shared<SegmentHeader>();
   header->sequence = segments_.back().sequence + 1;
   header->segment_bytes = options_.segment_bytes;
-  header->version = min_version_;
   // Entries come from the leader, whose request limit may be higher than this member's.
-  if (batch_bytes > kMaxBatchBytes) header->version = std::max(min_version_, kLargeBatchVersion);
   if (batch_bytes > header->max_batch_bytes()) header->segment_bytes += padded(2 * batch_bytes, kHeaderPage);
   header->first_batch = next_batch_;
   header->state = state_;
@@ -323,7 +305,6 @@ void Writer::rotate(uint64_t batch_bytes) {
         segments_.push_back({header->sequence, header->segment_bytes, Index(0)});
         segment_bytes_ = header->segment_bytes;
         max_batch_bytes_ = header->max_batch_bytes();
-        version_ = header->version;
         salt_ = header->salt;
         offset_ = header->data_start();
         sealed_ = true;
@@ -367,7 +348,7 @@ void Writer::gather(Write* write) {
   while (!queue_.empty()) {
     Request& front = queue_.front();
     if (!first) {
-      bool stop = front.mark || needs_newer_segment(front) || (!front.own() && spares_.empty()) ||
+      bool stop = front.mark || (!front.own() && spares_.empty()) ||
                   write->bytes.size() + front_bytes(front) > std::min(left, options_.batch_bytes) ||
                   objection(front) != nullptr || buggify("wal: a batch for one request");
       if (stop) break;

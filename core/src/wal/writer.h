@@ -33,7 +33,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
   Index discarded() const { return retained_.discarded(); }
   void read(const EntryRange& range, const ReadCursor& cursor, uint64_t bytes, ReadDone done);
   void idle_mark();
-  void require_version(uint32_t version);
   void allow_inline(bool allow) { inline_allowed_ = allow; }
   void close();  // no callback runs any more
 
@@ -49,11 +48,10 @@ class Writer : public std::enable_shared_from_this<Writer> {
   struct Request {
     Batch batch;
     AppendDone done;
-    Position start;        // index != 0: the record that lets older segments go
-    bool mark = false;     // the empty batch of idle_mark()
-    bool upgrade = false;  // the empty batch of require_version()
-    bool begun = false;    // all but the entries is in a batch already,
-    size_t written = 0;    // and so many of these
+    Position start;      // index != 0: the record that lets older segments go
+    bool mark = false;   // the empty batch of idle_mark()
+    bool begun = false;  // all but the entries is in a batch already,
+    size_t written = 0;  // and so many of these
     bool own() const { return !mark && batch.is_raft_own(); }
   };
   struct Answer {
@@ -92,7 +90,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
 
   const char* objection(const Request& request) const;
   const char* blob_objection(const Batch& batch) const;
-  bool needs_newer_segment(const Request& request) const;
   uint64_t room() const { return segment_bytes_ - offset_; }
   uint64_t front_bytes(const Request& request) const;
   void refuse_front(const std::string& why);
@@ -120,8 +117,6 @@ class Writer : public std::enable_shared_from_this<Writer> {
   std::deque<SegmentInfo> segments_;
   uint64_t segment_bytes_;
   uint64_t max_batch_bytes_;  // in the current segment
-  uint32_t version_;          // of the current segment
-  uint32_t min_version_;      // of the next ones
   uint64_t salt_;
   uint64_t offset_;
   uint64_t next_batch_;

@@ -215,48 +215,14 @@ TEST_F(AuthTest, AMemberThatCrashedBeforeItSyncedTheEnablingServesNoAnonymousCli
   EXPECT_NE(as("", Id::kMaintenanceHashKV, api::HashKVRequest()), "");
 }
 
-TEST_F(AuthTest, ChangesWaitUntilEveryMemberIsUpgraded) {
-  const auto start_as_release = [&] {
-    ASSERT_TRUE(rig.start(2).ok());
-    replica(2).env().newest_protocol = 1;
-  };
-  const auto add_role = [&] { return as("", Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "role"}); };
-  for (const size_t i : {0, 1}) rig.member(i).options.found_with_majority = true;
-  ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok() && rig.run_until_ready());
-  start_as_release();
-  ASSERT_TRUE(rig.run_until_ready());
-  rig.time.run_for(2 * kSecond);
-  EXPECT_TRUE(has(add_role(), "(n2) runs an older release")) << last->text;
-  EXPECT_EQ(put("", "a"), "");
-
-  rig.kill(2);
-  ASSERT_TRUE(rig.start(2).ok() && rig.run_until_ready());
-  rig.time.run_for(2 * kSecond);
-  EXPECT_EQ(add_role(), "");
-
-  rig.time.run_for(kSecond);
-  rig.kill(2);
-  start_as_release();
-  EXPECT_FALSE(rig.run_until_ready()) << "a downgraded member would skip the entry";
-  EXPECT_TRUE(has(rig.logs(), "upgrade the member that runs an older release"));
-}
-
-TEST_F(AuthTest, ChangesDoNotWaitForAMemberThatHasNeverRun) {
-  for (const size_t i : {0, 1}) rig.member(i).options.found_with_majority = true;
-  ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok() && rig.run_until_ready());
-  EXPECT_EQ(as("", Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "role"}), "");
-  rig.time.run_for(kSecond);
-  ASSERT_TRUE(rig.start(2).ok());
-  replica(2).env().newest_protocol = 1;
-  EXPECT_FALSE(rig.run_until_ready()) << "an older release would skip the entry";
-}
-
-TEST_F(AuthTest, ChangesWaitForAMemberThatMayRunAnOlderRelease) {
+TEST_F(AuthTest, TheFirstUserNeedsOnlyAQuorum) {
   start();
   for (size_t i = 0; i < 3; ++i) rig.kill(i);
   ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok() && rig.run_until_ready());
-  EXPECT_TRUE(has(as("", Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "role"}), "has not been reached"))
-      << last->text;
+  EXPECT_EQ(as("", Id::kAuthUserAdd, api::AuthUserAddRequest{.name = "first", .password = "secret"}), "");
+  ASSERT_TRUE(rig.start(2).ok() && rig.run_until_ready());
+  rig.time.run_for(2 * kSecond);
+  EXPECT_NE(replica(2).state().auth.find_user("first"), nullptr);
 }
 
 // ---- Plugins

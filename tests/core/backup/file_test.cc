@@ -11,7 +11,6 @@
 #include "snapshot/receiver.h"
 #include "support/process.h"
 #include "support/snapshot/rig.h"
-#include "wal/format.h"
 #include "wire/writer.h"
 
 namespace quorate::test {
@@ -228,23 +227,14 @@ struct Machine {
     if (status.ok()) mark_stale_files(files, nullptr, node);
     return status;
   }
-  uint32_t log_version(const std::string& directory) {
-    const std::string bytes = files.get(directory + "/" + wal::segment_name(1));
-    wal::SegmentHeader header;
-    EXPECT_EQ(wal::decode_segment_header(mvcc::bytes_of(bytes), 0, &header), wal::HeaderCheck::kGood);
-    return header.version;
-  }
   std::string hash() { return std::to_string(rig.hash_kv(*rig.store).hash) + "\n"; }
 
   Status save(std::string* file, const std::function<void()>& meanwhile = {}) {
     std::optional<backup::Saver> saver;
-    rig.store->freeze(
-        [&](const Status&, mvcc::Store::Frozen frozen) {
-          saver.emplace(std::move(frozen),
-                        std::vector<backup::Member>{{7, "a \"name\"\n", {"http://p:1"}, {}, true}},
-                        new_sha256());
-        },
-        {});
+    rig.store->freeze([&](const Status&, mvcc::Store::Frozen frozen) {
+      saver.emplace(std::move(frozen),
+                    std::vector<backup::Member>{{7, "a \"name\"\n", {"http://p:1"}, {}, true}}, new_sha256());
+    });
     while (!saver) environment.turn();
     for (std::string_view bytes; !saver->done(); *file += bytes) {
       if (Status s = saver->step(&bytes); !s.ok()) return s;
@@ -508,23 +498,11 @@ TEST(Restore, RecognizesItsSourceByContents) {
   EXPECT_TRUE(fails(machine.prepare(), "the restored data in /new/member is missing"));
 }
 
-TEST(Restore, KeepsTheFirstReleaseOutOnlyIfThereAreUsersOrV2Keys) {
-  const Entries v2_key = {{"1",
-                           "\x0a\x08v2/index\x12\x03"
-                           "4 1"}};
-  for (const Entries& own : {Entries(), v2_key}) {
-    Machine machine;
-    ASSERT_TRUE(is_ok(machine.restore(bolt_file({{"key", {}}, {"meta", {}}, {"quorate", own}}),
-                                      {.skip_hash_check = true})));
-    EXPECT_EQ(machine.log_version("/new/member/wal"), own.empty() ? 1u : 2u);
-  }
-  Machine restored, imported;
-  ASSERT_TRUE(is_ok(restored.restore(read_text(recorded() / "snapshot.db"))));
-  EXPECT_EQ(restored.log_version("/new/member/wal"), 2u);
+TEST(Restore, AnImportLeavesAnIdentityThatOutlastsItsData) {
+  Machine imported;
   imported.put_all("/new", recorded_files("stopped"));
   ASSERT_TRUE(is_ok(imported.prepare()));
-  EXPECT_EQ(imported.log_version("/new/member/quorate/wal"), 2u);
-  EXPECT_TRUE(imported.files.exists("/new/member/identity")) << "that release looks only into member/";
+  EXPECT_TRUE(imported.files.exists("/new/member/identity"));
 }
 
 TEST(Start, RefusesEtcdsFilesThatWereCopiedOverAnyKindOfDirectory) {

@@ -1,6 +1,5 @@
 // With checkpoints, a lease ends within its TTL plus one interval in spite of elections, and never early.
 #include "core/cluster/rig_test.h"
-#include "wal/format.h"
 
 namespace quorate::test {
 namespace {
@@ -74,27 +73,15 @@ class LeaseCheckpoints : public RigTest {
     return lifetime(
         3 * kSecond / 2, [&] { depose_leader(); }, limit_ns);
   }
-  uint32_t newest_segment_version(size_t i) {
-    FaultFiles& files = *rig.member(i).files;
-    const std::string directory = server(i).env().data_dir.wal_directory() + "/";
-    std::string bytes;
-    for (const std::string& name : files.names(server(i).env().data_dir.wal_directory()))
-      if (name.ends_with(".wal")) bytes = files.get(directory + name);
-    wal::SegmentHeader header;
-    EXPECT_EQ(wal::decode_segment_header({bytes.data(), bytes.size()}, 0, &header), wal::HeaderCheck::kGood);
-    return header.version;
-  }
 
   uint64_t renewed_ns = 0;
 };
 
-TEST_F(LeaseCheckpoints, WithoutThemElectionsKeepALeaseAliveAndTheFormatsStay) {
+TEST_F(LeaseCheckpoints, WithoutThemElectionsKeepALeaseAlive) {
   set_interval(0);
   start_all();
   grant(5);
   EXPECT_GE(lifetime_with_elections(20 * kSecond), 20);
-  EXPECT_EQ(server(0).state().required_protocol(), peer::kOldestVersion);
-  EXPECT_EQ(newest_segment_version(0), wal::kFormatVersion);
 }
 
 TEST_F(LeaseCheckpoints, ALeaseEndsInTimeThoughElectionsComeMoreOftenThanRounds) {
@@ -105,7 +92,6 @@ TEST_F(LeaseCheckpoints, ALeaseEndsInTimeThoughElectionsComeMoreOftenThanRounds)
     EXPECT_GE(lived, ttl);
     EXPECT_LE(lived, ttl + kInterval / kSecond);
   }
-  for (size_t i = 0; i < rig.size(); ++i) EXPECT_EQ(newest_segment_version(i), wal::kLeaseCheckpointVersion);
 }
 
 TEST_F(LeaseCheckpoints, ARenewalOutlastsItsLeaderEvenOneWithoutTheGate) {
@@ -172,8 +158,6 @@ TEST_F(LeaseCheckpoints, ReachAMemberInASnapshot) {
   ASSERT_TRUE(rig.start(joiner).ok());
   ASSERT_TRUE(runs_until([&] { return server(joiner).state().lessor.exists(kId); }));
   EXPECT_LT(server(joiner).state().lessor.checkpoint(kId).value().remaining_seconds, 40);
-  EXPECT_EQ(server(joiner).state().required_protocol(), peer::kLeaseCheckpointVersion);
-  EXPECT_TRUE(runs_until([&] { return newest_segment_version(joiner) == wal::kLeaseCheckpointVersion; }));
 }
 
 TEST_F(LeaseCheckpoints, ManyLeasesTakeSeveralEntries) {
@@ -192,30 +176,6 @@ TEST_F(LeaseCheckpoints, ManyLeasesTakeSeveralEntries) {
   std::map<uint64_t, size_t> by_entry;
   for (int64_t id = 1; id <= kLeases; ++id) ++by_entry[lessor().checkpoint(id).value().since];
   EXPECT_EQ(by_entry.size(), 3u);
-}
-
-TEST_F(LeaseCheckpoints, WaitUntilEveryMemberIsUpgraded) {
-  const auto start_as_older_release = [&] {
-    ASSERT_TRUE(rig.start(2).ok());
-    server(2).env().newest_protocol = peer::kV2ApiVersion;
-  };
-  for (const size_t i : {0, 1}) rig.member(i).options.found_with_majority = true;
-  ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok());
-  leader();
-  start_as_older_release();
-  ASSERT_TRUE(rig.run_until_ready());
-  grant(100);
-  rig.time.run_for(2 * kInterval);
-  EXPECT_FALSE(lessor().checkpoints_used());
-  EXPECT_NE(rig.logs().find("(n2) runs an older release"), std::string::npos);
-
-  rig.kill(2);
-  ASSERT_TRUE(rig.start(2).ok());
-  ASSERT_TRUE(runs_until([&] { return server(2).state().lessor.checkpoints_used(); }));
-  ASSERT_EQ(renew(leader()), 100);
-  rig.kill(2);
-  start_as_older_release();
-  EXPECT_FALSE(rig.run_until_ready()) << "a downgraded member would skip the entries";
 }
 
 }  // namespace

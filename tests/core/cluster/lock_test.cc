@@ -63,12 +63,6 @@ class LockHolder : public RigTest, public testing::WithParamInterface<bool> {
     EXPECT_FALSE(exists("m/2"));
     EXPECT_TRUE(third->ok()) << third->text;
   }
-  void restart_as_old_release(size_t i) {
-    ASSERT_TRUE(rig.stop(i, kSecond));
-    ASSERT_TRUE(rig.start(i).ok());
-    server(i).env().newest_protocol = peer::kLeaseCheckpointVersion;
-    rig.time.run_for(5 * kSecond);
-  }
   // Lease 2 asks the follower for the free lock. Its write takes effect, but the call fails.
   void time_out_on_free_lock() {
     remove("m/1");
@@ -78,7 +72,6 @@ class LockHolder : public RigTest, public testing::WithParamInterface<bool> {
     ASSERT_TRUE(second->ended && !second->ok());
     ASSERT_TRUE(exists("m/2"));
   }
-  bool logged_a_kept_key() { return rig.logs().find("keeping the key of a failed") != std::string::npos; }
 
   size_t leader = 0, follower = 0, other = 0;
 };
@@ -151,32 +144,27 @@ TEST_P(LockHolder, AWriteThatTimedOutButTookEffectIsUndone) {
   time_out_on_free_lock();
   rig.net.unblock_all();
   EXPECT_TRUE(disappears("m/2"));
-  EXPECT_FALSE(logged_a_kept_key());
 }
 
-TEST_P(LockHolder, BesideAnOldMemberTheOldestKeyIsKept) {
-  restart_as_old_release(other);
-  time_out_on_free_lock();
-  reconnect();
-  EXPECT_TRUE(exists("m/2"));
-  EXPECT_TRUE(logged_a_kept_key());
-}
-
-TEST_P(LockHolder, BesideAnOldMemberTheKeyOfAWaiterIsRemoved) {
-  restart_as_old_release(other);
-  contend(follower, 2)->cancel();
-  EXPECT_TRUE(disappears("m/2"));
-  EXPECT_FALSE(logged_a_kept_key());
-}
-
-TEST_P(LockHolder, TheOldestKeyIsRemovedAgainAfterTheUpgrade) {
-  restart_as_old_release(other);
-  ASSERT_TRUE(rig.stop(other, kSecond));
-  ASSERT_TRUE(rig.start(other).ok());
-  rig.time.run_for(5 * kSecond);
-  time_out_on_free_lock();
-  rig.net.unblock_all();
-  EXPECT_TRUE(disappears("m/2"));
+TEST_P(LockHolder, AFailedCallLeavesNoHolderBesideAMemberThatWasNeverReached) {
+  remove("m/1");
+  const size_t silent = leader;
+  rig.member(silent).machine->pause();
+  for (const size_t i : {follower, other}) {
+    rig.kill(i);
+    ASSERT_TRUE(rig.start(i).ok());
+  }
+  const auto leads = [&](size_t i) { return server(i).storage().raft->is_leader(); };
+  ASSERT_TRUE(runs_until([&] { return leads(follower) || leads(other); }));
+  rig.time.run_for(kSecond);
+  const int64_t before = server(other).state().store().revision();
+  const CallRef second = send(follower, 2);
+  ASSERT_TRUE(runs_until([&] { return server(follower).replication().proposals->size() != 0; }));
+  rig.member(follower).disk.stalled_until_ns = rig.time.now() + kSecond / 2;
+  second->cancel();
+  EXPECT_TRUE(runs_until([&] { return server(other).state().store().revision() == before + 2; }));
+  EXPECT_FALSE(exists("m/2"));
+  rig.member(silent).machine->resume();
 }
 
 TEST_P(LockHolder, ALateRemovalSparesARetryThatHolds) {

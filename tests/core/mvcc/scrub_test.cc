@@ -311,14 +311,6 @@ TEST_F(ScrubTest, WhoReadsEverythingSeesWhatIsMissing) {
   const mvcc::Store::Hash hash = rig_.hash_kv(0);
   EXPECT_EQ(hash.error, ReadError::kCorrupt);
   EXPECT_EQ(hash.text, "the engine has no record of revision 12/0");
-  bool hashed = false;
-  rig_.store->freeze([](const plugin::Status& status, mvcc::Store::Frozen) { EXPECT_TRUE(status.ok()); },
-                     [&](const mvcc::Store::Hash& h) {
-                       hashed = true;
-                       EXPECT_EQ(h.error, ReadError::kCorrupt) << "no other member may get this";
-                     });
-  run(1);
-  EXPECT_TRUE(hashed);
 }
 
 // What is proven of a range can be compared with others': who has compacted equally far has the same digest,

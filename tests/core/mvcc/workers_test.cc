@@ -142,13 +142,11 @@ TEST_F(StoreWorkers, TheSenderOfASnapshotNoticesDamageWithoutAHash) {
   fill("a", 20);
   const auto send = [&] {
     plugin::Status status;
-    rig_.store->freeze(
-        [&](const plugin::Status&, mvcc::Store::Frozen frozen) {
-          snapshot::Source source(1, std::move(frozen), "");
-          plugin::Buffer chunk;
-          for (uint64_t n = 0; status.ok() && source.last() == 0; ++n) status = source.read(n, 0, &chunk);
-        },
-        {});
+    rig_.store->freeze([&](const plugin::Status&, mvcc::Store::Frozen frozen) {
+      snapshot::Source source(1, std::move(frozen), "");
+      plugin::Buffer chunk;
+      for (uint64_t n = 0; status.ok() && source.last() == 0; ++n) status = source.read(n, &chunk);
+    });
     rig_.settle();
     return std::string(status.text());
   };

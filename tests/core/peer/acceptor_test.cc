@@ -35,7 +35,6 @@ class SharedConnections : public testing::Test {
       bytes.append(part.chars(), part.size());
     if (streams_.back()) streams_.back()->on_message(plugin::Buffer::copy_of({bytes.data(), bytes.size()}));
   }
-  // `handshake` 0: as release 0.3.0.
   std::string greet(const Wire& wire, uint64_t member, uint64_t handshake) {
     const Hello hello{.from = MemberId(member), .handshake = handshake};
     send(wire, kHelloMethod, "", encode(hello));
@@ -49,13 +48,12 @@ class SharedConnections : public testing::Test {
 
   const Wire a_ = plugin::make<test::FakeConnection>(plugin::TransportLimits(), 1);
   const Wire b_ = plugin::make<test::FakeConnection>(plugin::TransportLimits(), 2);
-  uint64_t caller_ = 0, ambiguous_ = 0;
+  uint64_t caller_ = 0;
   std::vector<plugin::Ref<plugin::StreamReader>> streams_;
   Acceptor acceptor_{
       {.on_hello = [](const Hello&, Welcome*) { return std::nullopt; },
        .on_request = [this](const Request& request, Answer) { return (caller_ = request.from.value) != 0; },
        .on_left = [](MemberId) {},
-       .on_ambiguous = [this](MemberId member) { ambiguous_ = member.value; },
        .on_traffic = [](MemberId, uint64_t, uint64_t) {}}};
 };
 
@@ -76,15 +74,6 @@ TEST_F(SharedConnections, ACallNeedsTheCertificateNameOfItsHandshake) {
   const std::string one = greet(a_, 1, 9);
   EXPECT_EQ(caller(a_, one), 1u);
   EXPECT_EQ(caller(b_, one), 0u);
-}
-
-TEST_F(SharedConnections, AnOlderMemberNeedsAConnectionToItself) {
-  greet(a_, 1, 0);
-  EXPECT_EQ(caller(a_, ""), 1u);
-  greet(a_, 2, 0);
-  EXPECT_TRUE(a_->aborted());
-  EXPECT_EQ(ambiguous_, 1u);
-  EXPECT_EQ(caller(a_, ""), 0u);
 }
 
 }  // namespace

@@ -14,10 +14,12 @@ Hello hello() {
           .to = MemberId(1),
           .lane = plugin::Lane::kAppend,
           .node_id = "0123456789abcdef",
-          .version = "3.7.1",
+          .version = "0.11.0",
           .term = Term(5),
           .last_index = Index(99),
-          .urls = {"http://a:2380", "http://b:2380"}};
+          .boot = 7,
+          .urls = {"http://a:2380", "http://b:2380"},
+          .handshake = 8};
 }
 
 std::string refusal(const Hello& h, const Promised* gone = nullptr) {
@@ -35,7 +37,7 @@ TEST(Hello, BothSurviveTheirEncoding) {
   EXPECT_EQ(h, hello());
   const Welcome w{.version = 1,
                   .node_id = "n",
-                  .software = "3.7.1",
+                  .software = "0.11.0",
                   .known_term = Term(4),
                   .known_index = Index(9),
                   .term = Term(5),
@@ -64,7 +66,7 @@ TEST(Hello, RefusalsNameBothSides) {
   EXPECT_EQ(refusal(h), "the caller claims to be member 1, which is this member's ID or invalid");
   h = hello();
   h.oldest = 7, h.newest = 9;
-  EXPECT_EQ(refusal(h), "peer protocol versions 7 to 9 are not supported; this member supports 1 to 5");
+  EXPECT_EQ(refusal(h), "peer protocol versions 7 to 9 are not supported; this member supports 5 to 6");
   Promised gone;
   EXPECT_EQ(refusal(hello(), &gone), kRemovedText);
   Hello empty = hello();
@@ -81,6 +83,28 @@ TEST(Hello, RefusalsNameBothSides) {
   h = hello();
   h.newest = 9;
   EXPECT_EQ(refusal(h), "");
+}
+
+// The fields are those that these releases send, from member 2 to member 1 of cluster c.
+TEST(Hello, OnlyReleasesUpTo040AreRefused) {
+  using namespace std::string_literals;
+  const auto verdict = [](char newest, const std::string& later_fields) {
+    Hello h;
+    EXPECT_TRUE(decode("\x08\x01\x10"s + newest +
+                           "\x18\x0c\x20\x02\x28\x01\x3a\x01n\x42\x05"
+                           "3.7.1\x58\x07" +
+                           later_fields,
+                       &h));
+    return refusal(h);
+  };
+  const std::string of_0_4 = "\x68\x08", of_0_10 = of_0_4 + "\x70\x06\x78\x01";
+  for (const std::string& text : {verdict(1, ""), verdict(3, ""), verdict(5, ""), verdict(5, of_0_4)}) {
+    EXPECT_TRUE(text.starts_with("member 2 runs Quorate 0.4.0 or earlier")) << text;
+    EXPECT_NE(text.find("Upgrade all members to 0.10.0 first"), std::string::npos);
+  }
+  EXPECT_EQ(verdict(5, of_0_10), "");
+  EXPECT_EQ(verdict(6, of_0_4), "") << "a later release may leave field 15 out";
+  EXPECT_EQ(verdict(6, ""), "the handshake is malformed");
 }
 
 TEST(Hello, ArbitraryBytesDoNoHarm) {

@@ -453,7 +453,7 @@ TEST_F(PeersTest, NothingIsServedBeforeHello) {
     const plugin::Buffer nonsense = buffer("nonsense");
     writer->write({&nonsense, 1});
     executor.advance(100 * kMillisecond);
-    EXPECT_EQ(reader->text, "this connection has not sent a handshake");
+    EXPECT_EQ(reader->text, "the call names no open handshake");
   }
   session->drain();
   executor.advance(kSecond);

@@ -50,6 +50,18 @@ TEST_F(ProposalsTest, AWriteIsProposedAgainOnlyOnceANewTermProvesItLost) {
   EXPECT_TRUE(results.empty());
 }
 
+TEST_F(ProposalsTest, TheLeaderChecksTheEntriesOfAMemberWithAnEmptyStore) {
+  lead();
+  int checks = 0;
+  ForwardedProposals counting{{scheduler, raft, proposals, [&](const EntryView&) {
+                                 ++checks;
+                                 return denial;
+                               }}};
+  counting.accept(
+      other, encode(ProposeCall{raft.term(), 1, {with_origin(put_entry("a"), {other.value, 1})}, Index()}));
+  EXPECT_EQ(checks, 1);
+}
+
 TEST_F(ProposalsTest, ALeadersOwnEntryIsNeverForwarded) {
   lead();
   EXPECT_FALSE(propose(revoke_entry(1), true));

@@ -23,7 +23,7 @@ void close(ManualExecutor& executor, MemberRig& member) {
 
 mvcc::Store::Frozen freeze(ManualExecutor& executor, mvcc::Store& store) {
   std::optional<mvcc::Store::Frozen> out;
-  store.freeze([&](const plugin::Status&, mvcc::Store::Frozen frozen) { out = std::move(frozen); }, {});
+  store.freeze([&](const plugin::Status&, mvcc::Store::Frozen frozen) { out = std::move(frozen); });
   while (!out) executor.advance(1'000'000);
   return std::move(*out);
 }

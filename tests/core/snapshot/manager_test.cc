@@ -21,7 +21,6 @@ using api::GrpcCode;
 
 constexpr uint64_t kMillisecond = 1'000'000;
 constexpr uint64_t kSecond = 1000 * kMillisecond;
-constexpr uint64_t kOlderMember = 4;
 
 // Members 1 (which leads) to 3.
 class Managers : public ::testing::Test {
@@ -58,7 +57,6 @@ class Managers : public ::testing::Test {
     };
     hooks.refuse = [&m](MemberId to) { m.refused.push_back(to.value); };
     hooks.wants = [&m](MemberId to) { return m.in_want.count(to.value) != 0; };
-    hooks.needs_hash = [](MemberId to) { return to.value == kOlderMember; };
     hooks.call = [this, id](MemberId to, std::string_view method, plugin::Buffer request, uint64_t,
                             peer::Reply reply) {
       carry(id, to.value, std::string(method), std::move(request), std::move(reply));
@@ -186,29 +184,6 @@ INSTANTIATE_TEST_SUITE_P(Pairs, ManagersOfEngines,
                          [](const auto& info) {
                            return std::string(info.param.first) + "_to_" + info.param.second;
                          });
-
-TEST_F(Managers, OnlyAnOlderMemberGetsTheHashKv) {
-  Member& leader = start(1, "rocksdb");
-  leader.rig.write(200);
-  const auto hash_for = [&](uint64_t member) {
-    const raft::SnapshotMeta meta = offer(member).snapshot;
-    snapshot::Loader loader(nullptr);
-    for (int n = 0; n < 1000 && !loader.complete(); ++n) {
-      const std::string request = encode(snapshot::ChunkRequest{meta.index, meta.term, 0, loader.next()});
-      carry(member, 1, std::string(peer::kSnapshotMethod), plugin::Buffer::copy_of(mvcc::bytes_of(request)),
-            [&](const api::RpcError&, const plugin::Buffer& chunk) {
-              EXPECT_TRUE(loader.add(chunk.view()).ok());
-            });
-      executor.advance(10 * kMillisecond);
-    }
-    return loader.complete() ? loader.totals().hash_kv : 1;
-  };
-  uint32_t expected = 0;
-  leader.rig.store->hash_kv(0, [&](const mvcc::Store::Hash& hash) { expected = hash.hash; });
-  EXPECT_EQ(hash_for(2), 0u);
-  EXPECT_EQ(hash_for(kOlderMember), expected);
-  EXPECT_NE(expected, 0u);
-}
 
 TEST_F(Managers, ABrokenConnectionIsResumedWhereItBroke) {
   Member& leader = start(1, "memory");

@@ -23,7 +23,6 @@ using plugin::Status;
 
 struct Frozen {
   mvcc::Store::Frozen frozen;
-  std::optional<uint32_t> hash;
   Status status;
   bool ended = false;
 };
@@ -31,16 +30,11 @@ struct Frozen {
 std::shared_ptr<Frozen> freeze(ManualExecutor& executor, mvcc::Store& store) {
   auto out = std::make_shared<Frozen>();
   bool frozen = false;
-  store.freeze(
-      [out, &frozen](const Status& status, mvcc::Store::Frozen f) {
-        out->status = status;
-        out->frozen = std::move(f);
-        frozen = true;
-      },
-      [out](const mvcc::Store::Hash& hash) {
-        EXPECT_EQ(hash.error, mvcc::ReadError::kNone) << hash.text;
-        out->hash = hash.hash;
-      });
+  store.freeze([out, &frozen](const Status& status, mvcc::Store::Frozen f) {
+    out->status = status;
+    out->frozen = std::move(f);
+    frozen = true;
+  });
   while (!frozen) executor.step();
   return out;
 }
@@ -57,6 +51,7 @@ TEST_P(Stream, BringsEverythingAndNothingThatCameLater) {
   leader.write(20, 20'000);  // longer than a chunk
   const std::string contents = leader.contents(*leader.store);
   const uint64_t state_hash = leader.store->state_hash();
+  const uint32_t hash = leader.hash_kv(*leader.store).hash;
   const uint64_t keys = leader.store->keys();
   const int64_t revision = leader.store->revision();
   auto frozen = freeze(executor, *leader.store);
@@ -79,15 +74,10 @@ TEST_P(Stream, BringsEverythingAndNothingThatCameLater) {
     leader.write(3);
     executor.advance(5'000'000);
     plugin::Buffer chunk, again;
-    status = source.read(chunks, frozen->hash, &chunk);
-    if (status.code() == Code::kBusy) {
-      ASSERT_FALSE(frozen->hash);
-      --chunks;
-      continue;
-    }
+    status = source.read(chunks, &chunk);
     ASSERT_TRUE(status.ok()) << chunks << ": " << status.text();
     ASSERT_LE(chunk.size(), 4096u);
-    ASSERT_TRUE(source.read(chunks, frozen->hash, &again).ok());
+    ASSERT_TRUE(source.read(chunks, &again).ok());
     ASSERT_EQ(std::string_view(chunk.chars(), chunk.size()), std::string_view(again.chars(), again.size()));
     status = receiver->add(chunk.view());
     ASSERT_TRUE(status.ok()) << chunks << ": " << status.text();
@@ -95,7 +85,7 @@ TEST_P(Stream, BringsEverythingAndNothingThatCameLater) {
   EXPECT_GT(chunks, 40u);
   EXPECT_EQ(receiver->loader().head().members, three_members());
   plugin::Buffer none;
-  EXPECT_EQ(source.read(chunks, frozen->hash, &none).code(), Code::kNotFound) << "behind the end";
+  EXPECT_EQ(source.read(chunks, &none).code(), Code::kNotFound) << "behind the end";
   ASSERT_TRUE(receiver->close().ok());
   // What was synced is all there is.
   follower.files->power_cut(PowerCut::keep_none());
@@ -110,7 +100,7 @@ TEST_P(Stream, BringsEverythingAndNothingThatCameLater) {
   EXPECT_EQ(recovered.keys, keys);
   EXPECT_EQ(follower.store->state_hash(), state_hash);
   EXPECT_EQ(follower.contents(*follower.store), contents);
-  EXPECT_EQ(follower.hash_kv(*follower.store).hash, *frozen->hash);
+  EXPECT_EQ(follower.hash_kv(*follower.store).hash, hash);
 
   // It is a store like any other: the same entries bring it to the same state.
   for (MemberRig* rig : {&leader, &follower}) {
@@ -145,7 +135,7 @@ std::vector<std::string> make_stream(uint64_t stream, uint64_t seed, uint64_t en
   Loader loader(nullptr);
   while (!loader.complete()) {
     plugin::Buffer chunk;
-    EXPECT_TRUE(source.read(out.size(), frozen->hash, &chunk).ok());
+    EXPECT_TRUE(source.read(out.size(), &chunk).ok());
     EXPECT_TRUE(loader.add(chunk.view()).ok());
     out.emplace_back(chunk.chars(), chunk.size());
   }
@@ -181,12 +171,10 @@ TEST(LargeValue, IsNotReadAgainForEachChunk) {
   executor.advance(10'000'000'000);  // until it is in a table
   auto frozen = freeze(executor, *leader.store);
   executor.run_until_idle();
-  ASSERT_TRUE(frozen->hash);
   Source source(7, std::move(frozen->frozen), three_members(), 64 << 10);
   const uint64_t before = leader.files->counters().bytes_read;
   plugin::Buffer chunk;
-  for (uint64_t number = 0; source.last() == 0; ++number)
-    ASSERT_TRUE(source.read(number, frozen->hash, &chunk).ok());
+  for (uint64_t number = 0; source.last() == 0; ++number) ASSERT_TRUE(source.read(number, &chunk).ok());
   EXPECT_GT(source.last(), 32u);
   EXPECT_LT(leader.files->counters().bytes_read - before, 3 * kValue);
 }
@@ -369,7 +357,7 @@ TEST(Memory, ALargeSnapshotPassesThroughAFewMebibytes) {
   uint64_t bytes = 0, most = 0, before = 0;
   for (uint64_t i = 0; !loader.complete(); ++i) {
     plugin::Buffer chunk;
-    ASSERT_TRUE(source.read(i, 0, &chunk).ok());
+    ASSERT_TRUE(source.read(i, &chunk).ok());
     const Status status = loader.add(chunk.view());
     ASSERT_TRUE(status.ok()) << status.text();
     bytes += chunk.size();
@@ -377,7 +365,7 @@ TEST(Memory, ALargeSnapshotPassesThroughAFewMebibytes) {
     if (i > 10 && i % 50 == 0) most = std::max(most, resident_bytes(getpid()));
   }
   EXPECT_GT(bytes, 600'000'000u);
-  EXPECT_EQ(loader.totals().entries[0], static_cast<uint64_t>(kRecords));
+  EXPECT_EQ(loader.records(), static_cast<uint64_t>(kRecords));
   if (plugin::this_sanitizer()[0] != 0) return;  // which keeps what was freed
   EXPECT_LT(most, before + (8u << 20));
 }

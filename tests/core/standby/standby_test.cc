@@ -33,7 +33,6 @@ TEST_F(Standby, CopiesRevisionsLeasesCompactionAndUsers) {
   EXPECT_EQ(get(kStandby, "k5"), "v");
   rig.time.run_for(kSecond);
   expect_equal();
-  EXPECT_EQ(replica(kStandby).state().required_protocol(), peer::kStandbyVersion);
 }
 
 TEST_F(Standby, ForwardsWritesAndRespondsWithItsOwnHeader) {

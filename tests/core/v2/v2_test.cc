@@ -200,27 +200,6 @@ class V2Cluster : public AuthTest {
   }
 };
 
-TEST_F(V2Cluster, WritesWaitUntilEveryMemberIsUpgraded) {
-  const auto start_as_older_release = [&] {
-    ASSERT_TRUE(rig.start(2).ok());
-    replica(2).env().newest_protocol = peer::kAuthVersion;
-  };
-  ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok());
-  start_as_older_release();
-  settle();
-  EXPECT_NE(set(0, "/a").find("(n2) runs an older release"), std::string::npos);
-
-  rig.kill(2);
-  ASSERT_TRUE(rig.start(2).ok());
-  settle();
-  EXPECT_EQ(set(0, "/a"), "");
-
-  settle();
-  rig.kill(2);
-  start_as_older_release();
-  EXPECT_FALSE(rig.run_until_ready()) << "a downgraded member would skip the entry";
-}
-
 TEST_F(V2Cluster, AMemberWithOtherKeysIsRepaired) {
   rig.start_all();
   settle();

@@ -235,7 +235,7 @@ TEST_F(WalDamage, ALaterFormatIsRefused) {
   std::string bytes = m_.files->get(segments_[0]);
   SegmentHeader header;
   ASSERT_EQ(decode_segment_header({bytes.data(), bytes.size()}, 0, &header), HeaderCheck::kGood);
-  header.version = kNewestVersion + 1;
+  header.version = kFormatVersion + 1;
   std::vector<uint8_t> both = encode_segment_header(&header);
   bytes.replace(0, both.size(), reinterpret_cast<char*>(both.data()), both.size());
   m_.files->put(segments_[0], {bytes.data(), bytes.size()});

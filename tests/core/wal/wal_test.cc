@@ -113,65 +113,26 @@ TEST(Wal, AnEntryThatExceedsTheSegmentSizeGetsALargerSegment) {
   }
 }
 
-TEST(Wal, OnlyABatchAbove32MiBNeedsVersionTwo) {
-  for (uint64_t excess : {0, 1}) {
-    Machine m;
-    ASSERT_TRUE(m.create().ok());
-    const uint64_t size = kMaxBatchBytes - kBatchFixed - kRecordFixed - 16 + excess;
-    ASSERT_TRUE(m.append({entry(1, 1, std::string(size, 'x'))}).ok());
-    EXPECT_EQ(version_of_newest_segment(m), excess == 0 ? kFormatVersion : kLargeBatchVersion);
-    ASSERT_TRUE(m.recover().ok());
-    ASSERT_EQ(m.recovered.entries.size(), 1u);
-    EXPECT_EQ(m.recovered.entries[0].data.size(), size);
-  }
-}
-
-TEST(Wal, ARequiredVersionTwoPrecedesTheNextEntryAndSurvivesRecycling) {
-  for (uint64_t nth = 1;; ++nth) {
-    Machine m;
-    ASSERT_TRUE(m.create().ok());
-    m.files->fail_power_at(nth);
-    m.wal->require_version(kLargeBatchVersion);
-    const bool appended = m.append({entry(1, 1, "user")}).ok();
-    m.kill();
-    m.files->power_cut(PowerCut::random(nth));
-    m.files->fail_power_at(0);
-    ASSERT_TRUE(m.recover().ok());
-    if (m.recovered.entries.empty()) {
-      ASSERT_FALSE(appended);
-      continue;
-    }
-    ASSERT_EQ(version_of_newest_segment(m), kLargeBatchVersion) << nth;
-    if (!appended) continue;
-    m.wal->require_version(kLargeBatchVersion);
-    for (uint64_t index = 2; index < 12; ++index) {
-      ASSERT_TRUE(m.append({entry(1, index, std::string(30'000, 'x'))}).ok());
-      m.wal->release(Index(index));
-      ASSERT_EQ(version_of_newest_segment(m), kLargeBatchVersion) << index;
-    }
-    EXPECT_GT(m.wal->start().index, Index(2));
-    return;
-  }
-}
-
-TEST(Wal, OnAFullDiskARequiredVersionTwoStopsEntriesAndBasesButNoVote) {
+TEST(Wal, ASegmentOfVersionOneKeepsItsLimitOf32MiB) {
   Machine m;
+  m.options.segment_bytes = 2 * kMaxBatchBytes + (1 << 20);
   ASSERT_TRUE(m.create().ok());
   m.kill();
-  ASSERT_TRUE(m.files->remove(("/data/wal/" + spare_name(2)).c_str()).ok());
+  std::string bytes = m.files->get(m.newest_segment());
+  SegmentHeader header;
+  ASSERT_EQ(decode_segment_header({bytes.data(), bytes.size()}, 0, &header), HeaderCheck::kGood);
+  header.version = 1;
+  std::ranges::copy(encode_segment_header(&header), bytes.begin());
+  m.files->put(m.newest_segment(), {bytes.data(), bytes.size()});
   ASSERT_TRUE(m.recover().ok());
-  m.files->set_quota(m.files->used());
-  m.wal->require_version(kLargeBatchVersion);
-  m.executor.run_until_idle();
-  Batch vote, base;
-  vote.hard_state = raft::HardState{Term(1), MemberId(1)};
-  base.base = Base{Index(9), Term(1), "m", "db-2"};
-  EXPECT_TRUE(m.append(vote).ok());
-  EXPECT_EQ(m.append(base).code(), Code::kNoSpace);
-  EXPECT_EQ(m.append({entry(1, 1, "user")}).code(), Code::kNoSpace);
-  m.files->set_quota(1u << 20);
-  ASSERT_TRUE(m.append(base).ok());
-  EXPECT_EQ(version_of_newest_segment(m), kLargeBatchVersion);
+
+  ASSERT_TRUE(m.append({entry(1, 1, "small")}).ok());
+  EXPECT_EQ(version_of_newest_segment(m), 1u) << "a full disk could refuse a new segment";
+  ASSERT_TRUE(m.append({entry(1, 2, std::string(kMaxBatchBytes, 'x'))}).ok());
+  EXPECT_EQ(version_of_newest_segment(m), kFormatVersion);
+  ASSERT_TRUE(m.recover().ok());
+  ASSERT_EQ(m.recovered.entries.size(), 2u);
+  EXPECT_EQ(m.recovered.entries[1].data.size(), kMaxBatchBytes);
 }
 
 TEST(Wal, ABaseThatFitsKeepsTheEntriesBehindIt) {

@@ -264,7 +264,6 @@ std::vector<Layout> optional_layouts() {
        {SLOT(ChannelFiles, load), SLOT(ChannelFiles, reload_interval_ns), SLOT(ChannelFiles, reload)}},
       {LAYOUT(FilterEnd), {}, {SLOT(FilterEnd, has_ended)}},
       {LAYOUT(MovableFilter), {}, {SLOT(MovableFilter, can_move)}},
-      {LAYOUT(HostNames), {}, {SLOT(HostNames, address_has_name)}},
       {LAYOUT(HostNameCheck), {}, {SLOT(HostNameCheck, check_address)}},
       {LAYOUT(BulkLoader), {}, {SLOT(BulkLoader, load), SLOT(BulkLoader, finish_load)}},
       {LAYOUT(SpaceReclaimer), {}, {SLOT(SpaceReclaimer, reclaim)}},

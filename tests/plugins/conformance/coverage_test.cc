@@ -378,7 +378,6 @@ Names methods_of_plugins() {
                              "PasswordBinding",
                              "CertificateSink",
                              "ChannelHealthSink",
-                             "HostNames",
                              "HostNameCheck",
                              "VerdictOptions",
                              "WatchExpiry",
@@ -430,7 +429,7 @@ TEST(CheckerCoverage, EveryMethodOfTheSdkIsCalled) {
              broken("auth-planted"), auth, {{"frozen-file", crt}});
   run_checks(auth_suite(), {"unknown-users"}, broken("auth-planted"), auth);
   const std::string sample = QUORATE_BINARY_DIR "/tests/plugins/libauth-sound.so";
-  run_checks(auth_suite(), {"identity", "authorizer"}, sample, auth, {{"fault", "policy-for-any-host"}});
+  run_checks(auth_suite(), {"identity", "authorizer"}, sample, auth, {{"fault", "caller-policy"}});
 
   const Names methods = methods_of_plugins();
   EXPECT_GT(methods.size(), 60u);

@@ -80,7 +80,7 @@ class Mutant final : public Counted<Channel>,
     if (wanted == TokenVerifier::kId) return static_cast<TokenVerifier*>(this);
     if (fault == "throws-in-verifiers") return nullptr;
     if (wanted == Identity::kId) return static_cast<Identity*>(this);
-    if (wanted == CallerAuthorizer::kId && fault == "policy-for-any-host")
+    if (wanted == CallerAuthorizer::kId && fault == "caller-policy")
       return static_cast<CallerAuthorizer*>(this);
     if (wanted == Authorizer::kId) return static_cast<Authorizer*>(this);
     return nullptr;

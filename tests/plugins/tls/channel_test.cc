@@ -66,7 +66,7 @@ class ChannelTest : public NetTest {
  protected:
   ChannelTest() {
     offload->start(&loop, 2);
-    services->offer_to_auth(offload.get(), &names, &names);
+    services->offer_to_auth(offload.get(), &names);
     write_text(dir / "ca.crt", ca.cert_pem);
     member.write(dir / "member");
     net_options.log = log.get();

@@ -16,7 +16,7 @@ using namespace std::string_literals;
 TEST(HostNames, TheSystemResolvesLocalhost) {
   SystemHostNames names;
   const plugin::ByteView localhost("localhost", 9);
-  EXPECT_TRUE(names.address_has_name({"127.0.0.1", 9}, {&localhost, 1}));
+  EXPECT_TRUE(names.check_address({"127.0.0.1", 9}, {&localhost, 1}).ok());
 }
 
 TEST(SlowResults, OnlySlowOnesAreKeptAndNotForLong) {

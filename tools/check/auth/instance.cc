@@ -107,7 +107,6 @@ Instance::Instance(const Target& target, plugin::Offload* offload, bool check_on
   static auto* const hosts = new std::vector<plugin::Ref<Host>>;
   static auto* const names = new host::SystemHostNames;
   Host* services = hosts->emplace_back(plugin::make<Host>()).get();
-  services->offer<plugin::HostNames>(names);
   services->offer<plugin::HostNameCheck>(names);
   static auto* const clock = new HesitantClock;
   services->offer<plugin::Clock>(clock);

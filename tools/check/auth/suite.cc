@@ -19,10 +19,6 @@ void check_interfaces(const Target& target) {
               instance.find<plugin::Authorizer>() != nullptr ||
               instance.find<plugin::CallerAuthorizer>() != nullptr,
           "query() returned none of the interfaces of auth.h, so the host would never call the plugin");
-  require(instance.find<plugin::CallerAuthorizer>() == nullptr ||
-              target.descriptor()->abi_minor >= plugin::kNeedsAbi11,
-          "an older host would load the plugin and never ask its CallerAuthorizer; add kNeedsAbi11 to "
-          "QUORATE_PLUGIN");
   step("releasing the root object");
 }
 

@@ -1,5 +1,4 @@
 // A client's verified certificate, from the Filter that has verified it to the plugins that name the client.
-// Hosts before 0.7.0 do not use these interfaces.
 #pragma once
 
 #include "quorate/plugin/auth.h"

@@ -93,24 +93,13 @@ class MovableFilter {
 };
 
 // A service of the host: DNS, for checking a certificate against the address that presents it.
-class HostNames {
- public:
-  static constexpr const char* kId = "quorate.host.names/1";
-  // [thread-safe] Whether one of `names` resolves to the IP address `ip`, or matches its reverse look-up. A
-  // name may begin with "*.", which only the reverse look-up can match. Blocks for at most 4 s; call it in a
-  // Job.
-  virtual bool address_has_name(ByteView ip, View<ByteView> names) noexcept = 0;
-
- protected:
-  ~HostNames() = default;
-};
-
-// The same service, which also tells a mismatch from a failure of DNS. Hosts before 0.6.0 lack it.
 class HostNameCheck {
  public:
   static constexpr const char* kId = "quorate.host.name-check/1";
-  // [thread-safe] As address_has_name(). Errors: not_found if no name matches; retryable, with the cause, if
-  // a look-up timed out or failed. A look-up that ends late serves the next call.
+  // [thread-safe] Succeeds if one of `names` resolves to the IP address `ip`, or matches its reverse look-up.
+  // A name may begin with "*.", which only the reverse look-up can match. Blocks for at most 4 s; call it in
+  // a Job. Errors: not_found if no name matches; retryable, with the cause, if a look-up timed out or failed.
+  // A look-up that ends late serves the next call.
   virtual Status check_address(ByteView ip, View<ByteView> names) noexcept = 0;
 
  protected:

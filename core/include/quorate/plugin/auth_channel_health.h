@@ -1,5 +1,5 @@
 // Lets a Channel report what is going to fail: at the next connection, the next start, or an expiry. The host
-// turns it into metrics. Hosts before 0.8.0 do not ask for it.
+// turns it into metrics.
 #pragma once
 
 #include "quorate/plugin/auth.h"

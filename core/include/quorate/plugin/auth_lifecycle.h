@@ -1,5 +1,5 @@
 // Optional interfaces of an auth plugin's root object: reloading, stopping and counters. Each is asked for
-// with query(), and lives as long as the root. Hosts before 0.7.0 do not call them.
+// with query(), and lives as long as the root.
 #pragma once
 
 #include "quorate/plugin/base.h"

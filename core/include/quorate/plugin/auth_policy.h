@@ -20,8 +20,7 @@ struct CallerInfo {
 };
 
 // An Authorizer that is also told the caller's roles and address, under the same rules. If a plugin offers
-// both, only this one is asked. Declare kNeedsAbi11: an older host would otherwise load the plugin and never
-// ask it.
+// both, only this one is asked.
 class CallerAuthorizer {
  public:
   static constexpr const char* kId = "quorate.auth.caller_authorizer/1";

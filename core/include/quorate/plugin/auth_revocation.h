@@ -1,6 +1,5 @@
 // Lets an auth plugin end open streams: watches, keep-alives, and calls that wait for a lock or an election.
-// Each interface is asked for with query(), and lives as long as the object that offers it. Hosts before
-// 0.7.0 neither offer nor call them.
+// Each interface is asked for with query(), and lives as long as the object that offers it.
 #pragma once
 
 #include "quorate/plugin/auth.h"

@@ -7,7 +7,7 @@
 
 namespace quorate::plugin {
 
-// A host service, since 0.7.0. It is not an object of its own, and lives as long as the host.
+// A host service. It is not an object of its own, and lives as long as the host.
 class SecretOptions {
  public:
   static constexpr const char* kId = "quorate.host.secret_options/1";

@@ -1,4 +1,4 @@
-// Lets a transport tell the operator why it ends a connection. Optional: hosts before 0.4.0 do not offer it.
+// Lets a transport tell the operator why it ends a connection. A host may lack it.
 #pragma once
 
 #include <string_view>

@@ -9,11 +9,10 @@
 namespace quorate::mvcc {
 
 void EngineScan::step(plugin::Store* engine) {
-  QUORATE_ASSERT(view_ || engine != nullptr, "a step has a view, or can open one");
   bytes_in_step_ = 0;
   has_more_ = false;
-  const bool is_new_view = !view_ || views_used_ == 0;
-  status_ = view_ ? plugin::Status() : open_view(engine, &view_);
+  const bool is_new_view = !view_;
+  status_ = is_new_view ? open_view(engine, &view_) : plugin::Status();
   if (status_.ok() && is_new_view) {
     ++views_used_;
     bool is_empty = false;
@@ -30,7 +29,7 @@ bool EngineScan::scan_keyspace(uint32_t keyspace, std::optional<int64_t> last_re
   options.keyspace = keyspace;
   options.begin = bytes_of(begin);
   if (last_revision) options.end = end.view();
-  options.read_ahead = step_bytes_ / 8;  // the last of it is read in vain
+  options.read_ahead = kStepBytes / 8;  // the last of it is read in vain
   options.fill_cache = 0;
   const plugin::Status scanned = view_->scan(options, this);
   if (status_.ok()) status_ = scanned;
@@ -44,7 +43,7 @@ void EngineScan::report_damage(const std::string& what) {
 }
 
 uint32_t EngineScan::entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView value) noexcept {
-  has_more_ = bytes_in_step_ >= step_bytes_;
+  has_more_ = bytes_in_step_ >= kStepBytes;
   if (has_more_) return 0;
   bytes_in_step_ += key.size + value.size;
   ++entries_read_;

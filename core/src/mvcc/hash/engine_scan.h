@@ -20,7 +20,6 @@ class EngineScan : private plugin::ReadSink {
   // After a step, other work gets the thread. The log's next bytes may be waiting for it.
   static constexpr uint64_t kStepBytes = 8u << 20;
 
-  // `engine` may be null while the scan has a view.
   void step(plugin::Store* engine);
   // Whether the last step has stopped at its size.
   bool has_more() const { return has_more_; }
@@ -28,13 +27,9 @@ class EngineScan : private plugin::ReadSink {
   const plugin::Status& status() const { return status_; }
   uint64_t entries_read() const { return entries_read_; }
 
-  bool has_view() const { return static_cast<bool>(view_); }
   void drop_view() { view_.reset(); }
 
  protected:
-  // Without a view, the first step opens one.
-  EngineScan(plugin::Ref<plugin::ReadView> view, uint64_t step_bytes)
-      : view_(std::move(view)), step_bytes_(step_bytes) {}
   ~EngineScan() = default;
 
   // Continues in that keyspace, with records only up to `last_revision` if it is given. Returns true at the
@@ -53,7 +48,6 @@ class EngineScan : private plugin::ReadSink {
                  plugin::ByteView value) noexcept override;
 
   plugin::Ref<plugin::ReadView> view_;
-  const uint64_t step_bytes_;
   State view_state_;
   uint32_t views_used_ = 0;
   std::string last_key_;  // empty: the keyspace is at its start
@@ -65,7 +59,6 @@ class EngineScan : private plugin::ReadSink {
 // Hashes every key and value but the index records, and leaves out an entry that is applied only in part.
 class FullScan final : public EngineScan {
  public:
-  FullScan() : EngineScan({}, kStepBytes) {}
   uint32_t hash() const { return hash_; }
 
  private:
@@ -79,16 +72,9 @@ class FullScan final : public EngineScan {
 // through one view, it also notices one that is missing.
 class RecordScan final : public EngineScan {
  public:
-  struct Source {
-    plugin::Ref<plugin::ReadView> view;  // optional
-    uint64_t step_bytes = kStepBytes;
-    std::optional<uint64_t> batch_at_full_start;  // as in EngineSession
-  };
-  RecordScan(Source source, int64_t revision, KvDigest digest)
-      : EngineScan(std::move(source.view), source.step_bytes),
-        batch_at_full_start_(source.batch_at_full_start),
-        revision_(revision),
-        digest_(std::move(digest)) {}
+  // `batch_at_full_start` is as in EngineSession.
+  RecordScan(std::optional<uint64_t> batch_at_full_start, int64_t revision, KvDigest digest)
+      : batch_at_full_start_(batch_at_full_start), revision_(revision), digest_(std::move(digest)) {}
 
   // Adds the records that the view lacked, because the engine was full or was reopened. Returns false if the
   // engine has synced some of them since, so that they are gone from `unsynced`. REQUIRES: the scan has ended

@@ -36,7 +36,6 @@ void HashJob::wait_for_engine() {
 
 void HashJob::run(EngineScan& scan) {
   QUORATE_ASSERT(pin_.held() && engine_.get() == nullptr, "a job runs one scan at a time, until its end");
-  if (scan.has_view()) return run_step(scan);
   store_.engine.with_engine([self = keep_alive(), this, &scan](EngineSession::Handle engine) {
     engine_ = std::move(engine);
     engine_.get() != nullptr ? run_step(scan) : finish(engine_not_open(store_.engine));
@@ -53,7 +52,7 @@ void HashJob::on_step(EngineScan& scan) {
   const bool wanted = is_wanted();
   if (scan.has_more()) report_progress(scan.entries_read());
   if (scan.has_more() && wanted) return run_step(scan);
-  const bool may_reopen = engine_.get() != nullptr && scan.status().code() == plugin::Code::kViewExpired;
+  const bool may_reopen = scan.status().code() == plugin::Code::kViewExpired;
   scan.drop_view();
   engine_ = EngineSession::Handle();
   if (!wanted) return give_up();

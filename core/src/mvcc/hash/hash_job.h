@@ -61,7 +61,7 @@ class HashJob : public std::enable_shared_from_this<HashJob> {
   Store::Hash result_;
   Permit permit_;
   ReadPins::Pin pin_;
-  // It is empty while the scan reads a view that it was given. A derived job's scan is destroyed before it.
+  // A derived job's scan is destroyed before it.
   EngineSession::Handle engine_;
   uint32_t expired_views_ = 0;
   telemetry::Progress progress_{store_.runtime, "hashing the keys", "records"};

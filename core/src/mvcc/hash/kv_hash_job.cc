@@ -8,22 +8,9 @@
 
 namespace quorate::mvcc {
 
-void KvHashJob::start_on_view(plugin::Ref<plugin::ReadView> view, const State& state) {
-  // The chunks of a snapshot alternate with its hash. With steps of their size, the transfer does not wait
-  // for the hash, and both read the same pages.
-  constexpr uint64_t kChunkBytes = 1u << 20;
-  result().revision = state.revision;
-  result().compacted = state.compacted;
-  source_ = {std::move(view), kChunkBytes, std::nullopt};
-  hash_records(false);
-}
-
 void KvHashJob::hash_engine(bool has_all_writes) {
-  source_.batch_at_full_start = store().engine.batch_at_full_start();
-  hash_records(has_all_writes && bump_ == 0);
-}
-
-void KvHashJob::hash_records(bool may_use_threads) {
+  batch_at_full_start_ = store().engine.batch_at_full_start();
+  const bool may_use_threads = has_all_writes && bump_ == 0;
   auto on_collected = [self = keep_alive(), this, may_use_threads](KeptRevisions kept) {
     constexpr uint64_t kLargeStoreBytes = 32u << 20;
     result().has_live_keys = kept.has_live_keys;
@@ -58,7 +45,7 @@ void KvHashJob::hash_on_threads() {
 }
 
 void KvHashJob::scan_records() {
-  run(scan_.emplace(std::exchange(source_, {}), result().revision,
+  run(scan_.emplace(batch_at_full_start_, result().revision,
                     KvDigest(result().compacted, std::exchange(kept_, {}), bump_)));
 }
 

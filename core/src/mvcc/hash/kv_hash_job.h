@@ -19,21 +19,16 @@ class KvHashJob final : public HashJob {
   KvHashJob(ReadContext& store, EngineWriter& writer, Caller caller, int64_t bump)
       : HashJob(store, writer, std::move(caller)), bump_(bump) {}
 
-  // In place of start(), for a view with that state. It takes no permit, so no snapshot waits for a client's
-  // hash. REQUIRES: the view was opened after the job's construction.
-  void start_on_view(plugin::Ref<plugin::ReadView> view, const State& state);
-
  private:
   void hash_engine(bool has_all_writes) override;
   void on_scanned() override;
 
-  void hash_records(bool may_use_threads);
   void hash_on_threads();
   void scan_records();
 
   const int64_t bump_;
   // These two pass into the scan when it begins.
-  RecordScan::Source source_;
+  std::optional<uint64_t> batch_at_full_start_;
   KeptRevisions kept_;
   std::optional<RecordScan> scan_;
 };

@@ -6,7 +6,6 @@
 
 #include "mvcc/store.h"
 #include "server/disk/data_dir.h"
-#include "server/disk/rollback_guard.h"
 #include "server/disk/stopped_member.h"
 #include "server/state/members_record.h"
 #include "snapshot/receiver.h"
@@ -32,7 +31,8 @@ class Migration : server::StoppedMember {
 
  private:
   Status copy();
-  Status verify(const snapshot::Receiver& receiver);
+  Status hash_keys(uint32_t* out);
+  Status verify(const snapshot::Receiver& receiver, uint32_t old_hash);
   Status make_switch();
 
   const std::string to_;
@@ -76,22 +76,17 @@ Status Migration::copy() {
   base_.term = recovered_.applied_term;
   base_.members = server::encode_members(members);
 
-  Status status;
+  uint32_t hash = 0;
+  Status status = hash_keys(&hash);
+  if (!status.ok()) return status;
   mvcc::Store::Frozen frozen;
-  mvcc::Store::Hash hash;
   bool done = false;
-  store_->freeze(
-      [&](const Status& s, mvcc::Store::Frozen f) {
-        status = s;
-        frozen = std::move(f);
-        done = !s.ok();
-      },
-      [&](const mvcc::Store::Hash& h) {
-        hash = h;
-        done = true;
-      });
+  store_->freeze([&](const Status& s, mvcc::Store::Frozen f) {
+    status = s;
+    frozen = std::move(f);
+    done = true;
+  });
   wait_for(done);
-  if (status.ok() && hash.error != mvcc::ReadError::kNone) status = Status(Code::kIo, hash.text);
   if (!status.ok()) return status;
 
   uint64_t stream = 0;
@@ -111,29 +106,35 @@ Status Migration::copy() {
   for (uint64_t i = 0; status.ok() && !receiver->loader().complete(); ++i) {
     progress.report(receiver->loader().records(), records);
     plugin::Buffer chunk;
-    status = source.read(i, hash.hash, &chunk);
+    status = source.read(i, &chunk);
     if (status.ok()) status = receiver->add(chunk.view());
   }
   if (status.ok()) status = receiver->close();
-  return status.ok() ? verify(*receiver) : status;
+  return status.ok() ? verify(*receiver, hash) : status;
 }
 
-// Opened as a node would open it, the new engine must answer what the old one does.
-Status Migration::verify(const snapshot::Receiver& receiver) {
-  retire(std::move(store_));
-  mvcc::Recovered recovered;
-  Status status = open_store(new_, base_.directory, &recovered);
-  if (!status.ok()) return status;
+Status Migration::hash_keys(uint32_t* out) {
   bool done = false;
-  mvcc::Store::Hash hash;
-  store_->hash_kv(0, [&](const mvcc::Store::Hash& h) {
-    hash = h;
+  Status status;
+  store_->hash_kv(0, [&](const mvcc::Store::Hash& hash) {
+    if (hash.error != mvcc::ReadError::kNone) status = Status(Code::kIo, hash.text);
+    *out = hash.hash;
     done = true;
   });
   wait_for(done);
-  if (hash.error != mvcc::ReadError::kNone) return Status(Code::kIo, hash.text);
+  return status;
+}
+
+// Opened as a node would open it, the new engine must answer what the old one does.
+Status Migration::verify(const snapshot::Receiver& receiver, uint32_t old_hash) {
+  retire(std::move(store_));
+  mvcc::Recovered recovered;
+  Status status = open_store(new_, base_.directory, &recovered);
+  uint32_t hash = 0;
+  if (status.ok()) status = hash_keys(&hash);
+  if (!status.ok()) return status;
   const mvcc::State& state = receiver.loader().head().state;
-  if (hash.hash != receiver.loader().totals().hash_kv || store_->state_hash() != state.state_hash ||
+  if (hash != old_hash || store_->state_hash() != state.state_hash ||
       recovered.applied != recovered_.applied || recovered.keys != recovered_.keys ||
       recovered.revision != recovered_.revision)
     return Status(Code::kCorruption, "the engine '" + to_ + "' returns other data than was written to it");
@@ -141,8 +142,6 @@ Status Migration::verify(const snapshot::Receiver& receiver) {
 }
 
 Status Migration::make_switch() {
-  wal_->require_version(std::max(server::wal_version_for_state(recovered_.meta),
-                                 server::wal_version_for_entries(log_.entries)));
   // The directory's own entry came with new_engine_directory(); what is in it was synced when it was closed.
   Status status;
   bool done = false;

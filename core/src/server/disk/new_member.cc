@@ -4,7 +4,6 @@
 
 #include "server/disk/data_dir.h"
 #include "server/disk/origin.h"
-#include "server/disk/rollback_guard.h"
 #include "server/state/members_record.h"
 #include "snapshot/receiver.h"
 #include "telemetry/log.h"
@@ -238,8 +237,7 @@ Status NewMember::commit(const Membership& membership, Restored* out) {
   metadata.node_id = node_id_;
   const wal::Base base{recovered_.applied, recovered_.applied_term, encode_members(membership), engine_};
   const wal::Options options{.directory = wal_.empty() ? staging_ + "/wal" : wal_,
-                             .segment_bytes = node_.wal_segment_bytes,
-                             .version = wal_version_for_state(recovered_.meta)};
+                             .segment_bytes = node_.wal_segment_bytes};
   std::unique_ptr<wal::Wal> log;
   Status status =
       wal::Wal::create(environment_.runtime, options, metadata, base, {base.term, MemberId()}, &log);

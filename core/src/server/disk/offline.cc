@@ -132,13 +132,11 @@ class OfflineMember : server::StoppedMember {
   Status freeze(mvcc::Store::Frozen* frozen) {
     Status status;
     bool done = false;
-    store_->freeze(
-        [&](const Status& result, mvcc::Store::Frozen state) {
-          status = result;
-          *frozen = std::move(state);
-          done = true;
-        },
-        {});
+    store_->freeze([&](const Status& result, mvcc::Store::Frozen state) {
+      status = result;
+      *frozen = std::move(state);
+      done = true;
+    });
     if (Status s = wait_until([&] { return done; }); !s.ok()) return s;
     return status;
   }

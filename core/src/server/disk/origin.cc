@@ -139,8 +139,8 @@ Status refuse_etcd_files(const NodeOptions& node, bool imported) {
               " away"};
 }
 
-// Release 0.1.0 does not look into member/quorate. Without etcd's database it would found an empty cluster
-// here, but it refuses a directory that has an identity file and no log.
+// A directory that has an identity file and no log is refused. So no empty cluster is founded here after
+// member/quorate was lost.
 Status write_placeholder(FileSystem& files, const NodeOptions& node) {
   const std::string path = member_directory(node) + "/" + std::string(kIdentity);
   if (is_file(files, path)) return {};

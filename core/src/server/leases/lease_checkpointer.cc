@@ -5,13 +5,11 @@
 #include "base/buggify.h"
 #include "base/durations.h"
 #include "server/state/applier.h"
-#include "telemetry/log.h"
 
 namespace quorate::server {
 
 void LeaseCheckpointer::on_leading() {
   pending_ = {};
-  warned_ = false;
   is_first_round_ = true;
   next_round_ns_ = 0;
   tick();
@@ -23,14 +21,9 @@ void LeaseCheckpointer::tick() {
   propose_next();
 }
 
-bool LeaseCheckpointer::may_propose() {
-  if (parts_.interval_ns == 0 || !parts_.lessor.leading() || parts_.status.is_stopping() ||
-      parts_.scheduler.stop_error())
-    return false;
-  const auto error = parts_.check_versions();
-  if (error && parts_.lessor.size() != 0 && !std::exchange(warned_, true))
-    log_warn(parts_.log, "lease checkpoints are postponed", {{"reason", error->text}});
-  return !error;
+bool LeaseCheckpointer::may_propose() const {
+  return parts_.interval_ns != 0 && parts_.lessor.leading() && !parts_.status.is_stopping() &&
+         !parts_.scheduler.stop_error();
 }
 
 void LeaseCheckpointer::begin_round() {

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <queue>
 #include <vector>
 
@@ -20,13 +19,11 @@ class LeaseCheckpointer {
  public:
   struct Parts {
     const Scheduler& scheduler;
-    plugin::Log* log;
     const lease::Lessor& lessor;
     Proposals& proposals;
     const MemberStatus& status;
-    uint64_t interval_ns;                        // 0: no checkpoints
-    uint64_t started_ns;                         // of this member
-    std::function<MaybeError()> check_versions;  // whether every member can apply a checkpoint
+    uint64_t interval_ns;  // 0: no checkpoints
+    uint64_t started_ns;   // of this member
   };
   explicit LeaseCheckpointer(Parts parts) : parts_(std::move(parts)) {}
 
@@ -36,7 +33,7 @@ class LeaseCheckpointer {
   void tick();
 
  private:
-  bool may_propose();
+  bool may_propose() const;
   void begin_round();
   void propose_next();
 
@@ -44,7 +41,6 @@ class LeaseCheckpointer {
   uint64_t next_round_ns_ = 0;
   bool is_first_round_ = false;  // the next one is the first of this leadership
   bool in_flight_ = false;
-  bool warned_ = false;  // in this leadership, about a member of an older release
   // What the round has left. A heap, so that entries do not follow the order of a hash table.
   std::priority_queue<lease::LeaseId> pending_;
 };

@@ -8,7 +8,6 @@
 
 #include "base/durations.h"
 #include "mvcc/store.h"
-#include "peer/hello.h"
 #include "quorate/node.h"
 #include "server/disk/data_dir.h"
 #include "server/replication/slow_log.h"
@@ -29,8 +28,6 @@ struct MemberEnv {
   // Shared with stores, which may outlive the node on a worker thread.
   const std::shared_ptr<telemetry::NodeMetrics> metrics = std::make_shared<telemetry::NodeMetrics>();
   SlowLog slow_log;
-  // The newest peer protocol that this member speaks. Tests lower it to act as an older release.
-  uint32_t newest_protocol = peer::kNewestVersion;
 
   uint64_t now_ns() const { return runtime.executor->clock().monotonic_ns(); }
   // A clock that also advances within one loop iteration.

@@ -28,7 +28,7 @@ Cluster::Cluster(Parts parts, Hooks hooks) : parts_(std::move(parts)), hooks_(st
   peers_ = std::make_unique<peer::Peers>(
       parts_.runtime, *parts_.dialer,
       peer::Self{ClusterId(parts_.membership.cluster_id), MemberId(parts_.membership.self), parts_.node_id,
-                 kEtcdVersion, parts_.options.leader_priority, parts_.is_copy},
+                 QUORATE_VERSION, parts_.options.leader_priority, parts_.is_copy},
       peer_hooks());
 }
 
@@ -50,7 +50,6 @@ peer::Peers::Hooks Cluster::peer_hooks() {
     return self == nullptr ? std::vector<std::string>() : self->peer_urls;
   };
   hooks.on_copy = hooks_.on_copy;
-  hooks.versions = hooks_.versions;
   hooks.had_leader = [this] { return bool(leader_); };
   hooks.known_node = [this](MemberId member) {
     const MemberInfo* known = parts_.membership.find(member.value);
@@ -307,17 +306,12 @@ void Cluster::on_message(MemberId from, raft::Message message) {
 // acknowledged to this leader, or has other entries there again, would wait for ever for what comes behind.
 void Cluster::on_greeted(MemberId from, const peer::Hello& hello) {
   if (hello.lane != plugin::Lane::kControl) return;
-  parts_.raft.set_priority(from, hello.priority.value_or(raft::RaftCore::kDefaultPriority));
-  if (hello.verifies_digest)
-    verify_digest_.insert(from);
-  else
-    verify_digest_.erase(from);
+  parts_.raft.set_priority(from, hello.priority);
   parts_.raft.recheck_log(from, hello.last_index);
   parts_.scheduler.schedule();
 }
 
 void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
-  protocols_[from] = welcome.version;
   parts_.votes.on_welcome(from, welcome);
   if (welcome.had_leader) parts_.removal.on_peer_had_leader();
   if (!parts_.votes.is_recovering()) return;

@@ -52,7 +52,6 @@ class Cluster final : public Outbox {
     std::function<void(const AskCall&, Answered)> answer;
     // Calls of other members that are not of the raft core's and the leader's business. False: unknown.
     std::function<bool(peer::Request&, peer::Answer&)> on_request;
-    std::function<peer::Versions()> versions;
     std::function<void()> on_contradicted;  // a leader has other entries than those committed here
     std::function<void(const std::string&)> on_fatal;
     std::function<void()> on_leaderless;  // for three election timeouts; once, until there is one again
@@ -96,19 +95,12 @@ class Cluster final : public Outbox {
   // meanwhile.
   api::RpcError timeout_error(uint64_t since_ns) const;
 
-  // The version of the peer protocol that the member spoke when it was last reached; 0: not since the start.
-  uint32_t protocol_of(MemberId member) const {
-    const auto at = protocols_.find(member);
-    return at == protocols_.end() ? 0 : at->second;
-  }
   // How many voters, this one included, have been connected since then.
   size_t connected_voters(uint64_t since_ns) const;
   uint64_t connected_since_ns(MemberId member) const {
     return peers_ ? peers_->connected_since_ns(member) : 0;
   }
   void stop(const api::RpcError& why);
-  // As in the member's last Hello.
-  bool verifies_digest(MemberId member) const { return verify_digest_.contains(member); }
 
  private:
   struct Transfer {
@@ -147,9 +139,7 @@ class Cluster final : public Outbox {
   MemberId leader_;            // known now, or last
   uint64_t leader_since_ns_ = 0;
   Term logged_term_;  // of the leader that the log has named; 0: none, or it is lost
-  std::map<MemberId, uint32_t> protocols_;
   std::vector<Transfer> transfers_;
-  std::set<MemberId> verify_digest_;
 };
 
 }  // namespace quorate::server

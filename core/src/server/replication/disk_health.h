@@ -35,7 +35,7 @@ class DiskHealth {
     uint64_t stuck_read_ns = 0;                                 // a duration; includes background reads
     bool is_in_large_entry = false, large_entry_waits = false;  // for the engine
   };
-  // Travels with heartbeats and their responses. What an older release lacks is 0.
+  // Travels with heartbeats and their responses.
   struct Report {
     uint64_t delay_ms = 0;
     uint64_t engine_write_ms = 0;  // also of writes and syncs that nobody waits for

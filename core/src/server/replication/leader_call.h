@@ -18,7 +18,7 @@ struct ProposeCall {
   Term term;
   uint64_t first_request = 0;  // the sender's first number of this term (receipts.h)
   std::vector<plugin::Buffer> entries;
-  Index applied;  // by the sender; 0: not told
+  Index applied;  // by the sender. Without it, a leader of 0.10.0 does not check the callers.
 };
 plugin::Buffer encode(const ProposeCall&);
 // The entries share the bytes of `from`.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <deque>
-#include <optional>
 #include <utility>
 
 #include "base/buggify.h"
@@ -30,7 +29,6 @@ constexpr uint64_t kRoomPause = kSecond;  // after the first for want of room, w
 // Who asks again later than this has failed, and may have done so because of what the view holds. Sooner, it
 // may be a question that was repeated.
 constexpr uint64_t kShareAgain = 5 * kSecond;
-constexpr uint64_t kHashAnswer = 5 * kSecond;
 constexpr size_t kMostCalls = 8;  // of one member that wait
 
 // The members' records of a view, for overlay_members().
@@ -89,8 +87,7 @@ class Snapshots::Outgoing : public std::enable_shared_from_this<Outgoing> {
     bool fetches = false;
   };
 
-  void freeze(mvcc::Store* store, bool with_hash);
-  bool has_hash() const { return has_hash_; }
+  void freeze(mvcc::Store* store);
   void add(MemberId member) {
     members_[member] = {.seen_ns = now(), .added_ns = now()};
     owner_.sent_.try_emplace(member);
@@ -128,7 +125,6 @@ class Snapshots::Outgoing : public std::enable_shared_from_this<Outgoing> {
     MemberId from;
     uint64_t number = 0;
     peer::Answer answer;
-    uint64_t since_ns = 0;
   };
   // Runs `then` on the loop unless the owner has stopped.
   template <typename F>
@@ -154,43 +150,25 @@ class Snapshots::Outgoing : public std::enable_shared_from_this<Outgoing> {
   raft::SnapshotMeta meta_;
   std::shared_ptr<snapshot::Source> source_;  // null: not yet, or not any more
   uint64_t ready_ns_ = 0;
-  std::optional<uint32_t> hash_kv_;
   std::map<MemberId, Member> members_;
   std::deque<Call> calls_;
-  std::vector<Call> for_hash_;  // the end, which waits for the hash
-  bool has_hash_ = false;
   bool reading_ = false;
   bool over_ = false;
 };
 
-void Snapshots::Outgoing::freeze(mvcc::Store* store, bool with_hash) {
-  has_hash_ = with_hash;
-  UniqueFunction<void(const mvcc::Store::Hash&)> hashed;
-  if (with_hash) {
-    hashed = [self = shared_from_this(), this](const mvcc::Store::Hash& hash) {
-      if (!*alive_ || over_) return;
-      if (hash.error != mvcc::ReadError::kNone) return end(Status(Code::kIo, hash.text));
-      hash_kv_ = hash.hash;
-      for (Call& call : std::exchange(for_hash_, {})) calls_.push_back(std::move(call));
-      read_next();
-    };
-  } else {
-    hash_kv_ = 0;
-  }
-  store->freeze(
-      [self = shared_from_this(), this](const Status& status, mvcc::Store::Frozen frozen) {
-        if (!*alive_ || over_) return;
-        if (!status.ok()) return end(status);
-        auto shared = std::make_shared<mvcc::Store::Frozen>(std::move(frozen));
-        auto members = std::make_shared<Membership>();
-        auto read = std::make_shared<Status>();
-        if (!decode_members(owner_.hooks_.base_members(), members.get()))
-          return end(Status(Code::kCorruption, "the members in the log's base are malformed"));
-        runtime_.executor->offload(
-            Lane::kBulk, [=] { *read = read_members(shared->view.get(), members.get()); },
-            guarded([=, this] { read->ok() ? ready(shared, *members) : end(*read); }));
-      },
-      std::move(hashed));
+void Snapshots::Outgoing::freeze(mvcc::Store* store) {
+  store->freeze([self = shared_from_this(), this](const Status& status, mvcc::Store::Frozen frozen) {
+    if (!*alive_ || over_) return;
+    if (!status.ok()) return end(status);
+    auto shared = std::make_shared<mvcc::Store::Frozen>(std::move(frozen));
+    auto members = std::make_shared<Membership>();
+    auto read = std::make_shared<Status>();
+    if (!decode_members(owner_.hooks_.base_members(), members.get()))
+      return end(Status(Code::kCorruption, "the members in the log's base are malformed"));
+    runtime_.executor->offload(
+        Lane::kBulk, [=] { *read = read_members(shared->view.get(), members.get()); },
+        guarded([=, this] { read->ok() ? ready(shared, *members) : end(*read); }));
+  });
 }
 
 void Snapshots::Outgoing::ready(const std::shared_ptr<mvcc::Store::Frozen>& frozen,
@@ -217,12 +195,9 @@ void Snapshots::Outgoing::serve(MemberId from, uint64_t number, peer::Answer ans
              {{"remote-peer-id", from},
               {"index", meta_.index},
               telemetry::etcd_phrase("sending database snapshot")});
-  const auto waiting = [&](const auto& calls) {
-    return std::count_if(calls.begin(), calls.end(), [&](const Call& call) { return call.from == from; });
-  };
-  if (waiting(calls_) + waiting(for_hash_) >= static_cast<ptrdiff_t>(kMostCalls))
+  if (std::ranges::count(calls_, from, &Call::from) >= static_cast<ptrdiff_t>(kMostCalls))
     return answer({GrpcCode::kResourceExhausted, "too many chunks were asked for at once"}, {});
-  calls_.push_back({from, number, std::move(answer), now()});
+  calls_.push_back({from, number, std::move(answer)});
   read_next();
 }
 
@@ -235,9 +210,9 @@ void Snapshots::Outgoing::read_next() {
   auto chunk = std::make_shared<plugin::Buffer>();
   runtime_.executor->offload(
       Lane::kBulk,
-      [source = source_, hash = hash_kv_, call, status, chunk] {
+      [source = source_, call, status, chunk] {
         *status = buggify("snapshot: the view expires") ? Status(Code::kViewExpired, "the view has expired")
-                                                        : source->read(call->number, hash, chunk.get());
+                                                        : source->read(call->number, chunk.get());
       },
       guarded([this, call, status, chunk] {
         reading_ = false;
@@ -260,14 +235,6 @@ void Snapshots::Outgoing::answered(Call call, const Status& status, plugin::Buff
     }
     return call.answer({}, std::move(chunk));
   }
-  if (status.code() == Code::kBusy) {
-    // The hash may have come while the end was looked for.
-    if (hash_kv_)
-      calls_.push_back(std::move(call));
-    else
-      for_hash_.push_back(std::move(call));
-    return;
-  }
   if (status.code() == Code::kNotFound) return call.answer({GrpcCode::kOutOfRange, status.text()}, {});
   call.answer({GrpcCode::kNotFound, status.text()}, {});
   end(status);
@@ -277,13 +244,6 @@ void Snapshots::Outgoing::answered(Call call, const Status& status, plugin::Buff
 
 bool Snapshots::Outgoing::tidy() {
   const uint64_t time = now();
-  // The hash of much data takes its time: whoever waits for it hears that it is worth waiting.
-  for (Call& call : std::exchange(for_hash_, {})) {
-    if (time - call.since_ns < kHashAnswer)
-      for_hash_.push_back(std::move(call));
-    else
-      call.answer({GrpcCode::kResourceExhausted, "the snapshot's hash is not known yet"}, {});
-  }
   std::vector<MemberId> silent;
   for (auto at = members_.begin(); at != members_.end();) {
     const uint64_t patience = at->second.has_all   ? owner_.options_.install_ns
@@ -303,7 +263,6 @@ bool Snapshots::Outgoing::tidy() {
 void Snapshots::Outgoing::end(const Status& why) {
   if (std::exchange(over_, true)) return;
   auto self = shared_from_this();
-  for (Call& call : std::exchange(for_hash_, {})) calls_.push_back(std::move(call));
   for (Call& call : std::exchange(calls_, {}))
     call.answer({GrpcCode::kNotFound, "the snapshot is not on offer any more"}, {});
   drop_source();
@@ -336,9 +295,8 @@ Snapshots::~Snapshots() { *alive_ = false; }
 std::shared_ptr<Snapshots::Outgoing> Snapshots::share(MemberId member, Index least) {
   std::erase_if(outgoing_, [](const auto& outgoing) { return outgoing->over(); });
   for (const auto& outgoing : outgoing_) least = std::max(least, outgoing->least_for(member));
-  const auto at = std::find_if(outgoing_.begin(), outgoing_.end(), [&](const auto& outgoing) {
-    return outgoing->pin() >= least && (outgoing->has_hash() || !needs_hash(member));
-  });
+  const auto at = std::find_if(outgoing_.begin(), outgoing_.end(),
+                               [&](const auto& outgoing) { return outgoing->pin() >= least; });
   const std::shared_ptr<Outgoing> shared = at == outgoing_.end() ? nullptr : *at;
   for (const auto& outgoing : outgoing_)
     if (outgoing != shared) outgoing->forget(member);
@@ -362,7 +320,7 @@ void Snapshots::need(MemberId member, Index least) {
     outgoing_.push_back(std::make_shared<Outgoing>(this, store->applied()));
     auto outgoing = outgoing_.back();
     outgoing->add(member);
-    outgoing->freeze(store, needs_hash(member));
+    outgoing->freeze(store);
     if (timer_ == 0) housekeeping();
   });
 }

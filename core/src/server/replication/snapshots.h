@@ -67,8 +67,6 @@ class Snapshots {
     std::function<void(MemberId)> refuse;  // none can be made now: RaftCore::report_snapshot(member, false)
     // Whether the member still is in want of a snapshot (ProgressState::kSnapshot) and this member leads.
     std::function<bool(MemberId)> wants;
-    // Whether the member compares HashKV, which costs a second pass. Empty: all do.
-    std::function<bool(MemberId)> needs_hash;
     // ---- At a follower.
     std::function<void(MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns,
                        peer::Reply)>
@@ -126,7 +124,6 @@ class Snapshots {
   class Outgoing;
 
   std::shared_ptr<Outgoing> share(MemberId member, Index least);
-  bool needs_hash(MemberId member) const { return !hooks_.needs_hash || hooks_.needs_hash(member); }
   void fetched(const plugin::Status& status, Received received);
   void refuse(MemberId member);
   bool is_warning_due(MemberId member);

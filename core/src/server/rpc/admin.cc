@@ -3,11 +3,6 @@
 #include "server/replication/single_member.h"
 
 namespace quorate::server {
-namespace {
-
-bool has_run(const MemberInfo& info) { return !info.client_urls.empty() || !info.node_id.empty(); }
-
-}  // namespace
 
 MemberId Admin::leader() const { return parts_.raft->leader(); }
 Index Admin::commit_index() const { return parts_.raft->commit_index(); }
@@ -37,39 +32,6 @@ std::vector<std::string> Admin::disk_errors() const {
   if (parts_.member_health->lacks_snapshot_space())
     errors.emplace_back("the disk has no room for the snapshot that this member needs");
   return errors;
-}
-
-std::optional<api::RpcError> Admin::require_protocol(uint32_t version, std::string_view feature) const {
-  // From its first use on, older members are refused when they connect.
-  if (parts_.state.required_protocol() >= version) return std::nullopt;
-  for (const auto& [id, info] : parts_.state.membership.members()) {
-    const uint32_t spoken = id == parts_.state.membership.self ? parts_.env.newest_protocol
-                                                               : parts_.cluster->protocol_of(MemberId(id));
-    // One that has never run is refused when it connects, should it be older.
-    if (spoken >= version || (spoken == 0 && !has_run(info))) continue;
-    std::string text = "etcdserver: ";
-    text.append(feature).append(" need all members to be upgraded, and member ").append(api::to_hex(id));
-    if (!info.name.empty()) text.append(" (").append(info.name).append(")");
-    text +=
-        spoken == 0 ? " has not been reached; start it or remove it" : " runs an older release; upgrade it";
-    return api::RpcError{api::GrpcCode::kFailedPrecondition, std::move(text)};
-  }
-  return std::nullopt;
-}
-
-bool Admin::may_have_member_before_0_5() const {
-  Cluster& cluster = *parts_.cluster;
-  for (const auto& [id, info] : parts_.state.membership.members()) {
-    if (id == parts_.state.membership.self) continue;
-    const MemberId member(id);
-    if (const uint32_t spoken = cluster.protocol_of(member); spoken != 0) {
-      // 0.5.0 kept the protocol's version, and is the first to announce that it verifies digests.
-      if (spoken < peer::kStandbyVersion || !cluster.verifies_digest(member)) return true;
-    } else if (has_run(info) && (cluster.peers() == nullptr || !cluster.peers()->is_down(member))) {
-      return true;
-    }
-  }
-  return false;
 }
 
 const telemetry::PeerMetrics* Admin::peer_metrics(MemberId member) const {

@@ -60,14 +60,6 @@ class Admin {
   // Set: the cluster is a broken standby, or this member of a standby has no source to call.
   std::optional<api::RpcError> standby_error() const;
 
-  // The gate for features whose entries an older release would skip. Returns an error that names a member,
-  // unless all members that have ever run are known to speak this version of the peer protocol. `feature`: a
-  // plural, for that error.
-  std::optional<api::RpcError> require_protocol(uint32_t version, std::string_view feature) const;
-  // Whether a member of 0.4.0 or earlier may be serving clients. One that has not been reached counts, unless
-  // it has never run or is known to be down.
-  bool may_have_member_before_0_5() const;
-
   // ---- Leadership
   bool is_leader() const;
   // It leads and has applied the first entry of its term, so it may decide on leases.

@@ -12,8 +12,6 @@ namespace {
 enum Field : uint32_t {
   kToken = 3,
   kCertificateName = 4,
-  // Release 0.2.0 knows only this one, and establishes other identities from the credentials.
-  kPluginIdentity = 5,
   kRemote = 6,
   kIdentity = 7,
   kMethod = 8,
@@ -36,9 +34,7 @@ std::string encode_caller(const Caller& caller, std::string_view remote) {
   }
   out.message_field(kRemote, remote);
   if (caller.identity) {
-    const std::string identity = auth::encode_identity(*caller.identity);
-    if (caller.identity->method == "plugin") out.bytes_field(kPluginIdentity, identity);
-    out.bytes_field(kIdentity, identity);
+    out.bytes_field(kIdentity, auth::encode_identity(*caller.identity));
     out.bytes_field(kMethod, caller.identity->method);
   }
   return std::string(out.view());
@@ -54,7 +50,7 @@ std::optional<Caller> decode_caller(std::string_view bytes, Caller::Origin origi
     if (fields.number() == kToken) credentials.token = fields.bytes();
     if (fields.number() == kCertificateName) credentials.certificate_name = fields.bytes();
     if (fields.number() == kRemote) source.remote = fields.bytes();
-    if (fields.number() == kIdentity || fields.number() == kPluginIdentity) identity_bytes = fields.bytes();
+    if (fields.number() == kIdentity) identity_bytes = fields.bytes();
     if (fields.number() == kMethod) method = fields.bytes();
   }
   if (!fields.ok()) return std::nullopt;

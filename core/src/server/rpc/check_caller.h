@@ -10,7 +10,7 @@ namespace quorate::server {
 struct AskCall;
 
 // At the leader: checks the caller of an Ask as if it had sent `request` here. `done` may run before this
-// returns. An Ask from release 0.2.0 has no caller, and is allowed: that member has checked it.
+// returns. A member's own question has no caller, and is allowed.
 void check_caller(ServiceContext& context, const AskCall& ask, api::MethodId method, plugin::Buffer request,
                   UniqueFunction<void(const std::optional<api::RpcError>&)> done);
 

@@ -168,8 +168,7 @@ void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
   context_.authorizer().authorize(
       call, call->message(), [this, call, handler](const ProxyableResult& decided) {
         if (!decided.error) return serve(call, handler);
-        // This member cannot catch up, and its leader is of a release that decides only on calls that it
-        // serves.
+        // This member cannot catch up, and its leader has not decided in time.
         if (decided.is_for_leader && can_be_proxied(call->method()) &&
             context_.load().knows_limits_of(*call, call->usage()))
           return serve(call,

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "api/ranges.h"
 #include "server/rpc/own_call.h"
 #include "server/rpc/service_context.h"
 #include "telemetry/log.h"
@@ -13,12 +12,6 @@ namespace {
 constexpr size_t kMaxRemovalsInFlight = 1024;
 constexpr size_t kMaxGrantedRevisions = 4096;
 constexpr uint64_t kRemovalRetryNs = 500'000'000;
-constexpr uint64_t kKeptKeyWarningNs = 60'000'000'000;
-
-bool was_kept_as_oldest(const api::TxnResponse& response) {
-  return !response.responses.empty() && response.responses[0].response_txn != nullptr &&
-         response.responses[0].response_txn->succeeded;
-}
 
 // The caller may have lost its permission since its write, or authentication may have been enabled.
 Caller with_system_rights(Caller caller, const auth::AuthStore& store) {
@@ -33,9 +26,7 @@ Caller with_system_rights(Caller caller, const auth::AuthStore& store) {
 
 std::shared_ptr<LockCleaner::Claim> LockCleaner::open_claim(Caller caller, std::string key) {
   ++open_claims_;
-  return {new Claim{.caller = std::move(caller),
-                    .key = std::move(key),
-                    .met_old_member = context_.admin().may_have_member_before_0_5()},
+  return {new Claim{.caller = std::move(caller), .key = std::move(key)},
           [weak = std::weak_ptr(self_)](Claim* dropped) {
             const std::unique_ptr<Claim> claim(dropped);
             if (const auto self = weak.lock()) self->release(std::move(*claim));
@@ -75,47 +66,21 @@ void LockCleaner::run() {
 }
 
 void LockCleaner::remove(Claim claim) {
-  using Target = api::Compare::CompareTarget;
-  claim.met_old_member = claim.met_old_member || context_.admin().may_have_member_before_0_5();
   const std::string key = claim.key;
-  api::Compare conditions[] = {{.target = Target::kMod, .key = key}, {.target = Target::kCreate, .key = key}};
-  conditions[0].set_mod_revision(claim.revision);
-  conditions[1].set_create_revision(claim.revision);
+  api::Compare is_last_write{.target = api::Compare::CompareTarget::kMod, .key = key};
+  is_last_write.set_mod_revision(claim.revision);
   const api::DeleteRangeRequest request{.key = key};
   api::RequestOp erase;
   erase.set_request_delete_range(&request);
-
-  const std::string prefix = key.substr(0, key.rfind('/') + 1), end = api::prefix_end(prefix);
-  api::Compare is_oldest{
-      .result = api::Compare::CompareResult::kGreater, .target = Target::kCreate, .key = prefix};
-  is_oldest.range_end = end;
-  is_oldest.set_create_revision(claim.revision - 1);
-  const api::TxnRequest unless_oldest{.compare = {&is_oldest, 1}, .failure = {&erase, 1}};
-  api::RequestOp erase_unless_oldest;
-  erase_unless_oldest.set_request_txn(&unless_oldest);
-
-  const bool keeps_oldest = claim.met_old_member;
-  api::TxnRequest txn{.compare = {conditions, 1}, .success = {&erase, 1}};
-  if (keeps_oldest) txn = {.compare = {conditions, 2}, .success = {&erase_unless_oldest, 1}};
+  api::TxnRequest txn{.compare = {&is_last_write, 1}, .success = {&erase, 1}};
   const Caller caller = with_system_rights(claim.caller, context_.auth());
   ++in_flight_;
   ask<api::TxnResponse>(context_, caller, api::MethodId::kKVTxn, txn, nullptr,
                         [weak = std::weak_ptr(self_), claim = std::move(claim)](
-                            const api::RpcError& error, const api::TxnResponse& response) mutable {
-                          const auto self = weak.lock();
-                          if (!self) return;
-                          if (error.ok() && was_kept_as_oldest(response)) self->log_kept_key();
-                          self->on_removal_ended(std::move(claim), error.ok());
+                            const api::RpcError& error, const api::TxnResponse&) mutable {
+                          if (const auto self = weak.lock())
+                            self->on_removal_ended(std::move(claim), error.ok());
                         });
-}
-
-void LockCleaner::log_kept_key() {
-  if (context_.now_ns() < next_warning_ns_) return;
-  next_warning_ns_ = context_.now_ns() + kKeptKeyWarningNs;
-  log_warn(context_.runtime().log,
-           "keeping the key of a failed Lock or Campaign call until its lease ends, because a member that "
-           "runs 0.4.0 or earlier, or has not been reached, may have granted a retry",
-           {});
 }
 
 void LockCleaner::on_removal_ended(Claim claim, bool succeeded) {

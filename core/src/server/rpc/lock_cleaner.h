@@ -6,9 +6,6 @@
 //   - That write must have created the key, or found an older key ahead of it. So no call held it before.
 //   - A call succeeds only if the key's last write is its own, or one that was granted.
 //
-// Members before 0.5.0 do not follow the third rule: they grant a retry without writing. Beside them, a key
-// is removed only if the failed call created it and an older key is still ahead of it.
-//
 // [loop] Owned by the ServiceContext. Its queue is in memory only.
 #pragma once
 
@@ -32,7 +29,6 @@ class LockCleaner {
     std::string key;
     int64_t revision = 0;  // of the write to undo; 0: none
     bool is_granted = false;
-    bool met_old_member = false;  // stays set: an upgrade does not undo what that member granted
   };
 
   explicit LockCleaner(ServiceContext& context) : context_(context) {}
@@ -62,7 +58,6 @@ class LockCleaner {
   void schedule();
   void run();
   void remove(Claim claim);
-  void log_kept_key();
   void on_removal_ended(Claim claim, bool succeeded);
   size_t unfinished() const { return open_claims_ + queue_.size() + in_flight_; }
   void stop();
@@ -72,7 +67,6 @@ class LockCleaner {
   std::deque<Claim> queue_;
   std::set<int64_t> granted_;
   size_t open_claims_ = 0, in_flight_ = 0;
-  uint64_t next_warning_ns_ = 0;
   bool is_failing_ = false;  // the last removal has failed
   bool is_scheduled_ = false;
   bool is_draining_ = false;

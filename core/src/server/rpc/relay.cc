@@ -2,7 +2,6 @@
 
 #include "peer/acceptor.h"
 #include "peer/methods.h"
-#include "server/rpc/own_call.h"
 #include "server/rpc/service_context.h"
 #include "wire/reader.h"
 
@@ -20,7 +19,7 @@ plugin::Buffer encode(const Call& call, const Caller& caller, const plugin::Buff
   out.bytes_field(kPath, call.method().path);
   out.bytes_field(kMessage, {message.chars(), message.size()});
   out.append(who);
-  out.varint_field(kAcceptsParts, true);
+  out.varint_field(kAcceptsParts, true);  // otherwise a leader of 0.10.0 refuses responses above 1 MiB
   return out.take();
 }
 
@@ -28,26 +27,22 @@ struct Forwarded {
   const api::Method& method;
   plugin::Buffer message;
   Caller caller;
-  bool accepts_parts = false;  // since 0.5.0
 };
 
 std::optional<Forwarded> decode(const peer::Request& request, Caller::Origin origin) {
   const std::string_view bytes(request.message.chars(), request.message.size());
   std::string_view path, message;
-  bool accepts_parts = false;
   wire::FieldReader fields(bytes);
   while (fields.next()) {
     if (fields.number() == kPath && fields.is_bytes()) path = fields.bytes();
     if (fields.number() == kMessage && fields.is_bytes()) message = fields.bytes();
-    if (fields.number() == kAcceptsParts && fields.is_varint()) accepts_parts = fields.varint() != 0;
   }
   const api::Method* method = api::find_method(path);
   if (method == nullptr) method = api::find_v2_method(path);
   if (method == nullptr) method = api::find_own_method(path);
   std::optional<Caller> caller = decode_caller(bytes, origin, request.from);
   if (method == nullptr || !caller) return std::nullopt;
-  return Forwarded{*method, plugin::Buffer::copy_of({message.data(), message.size()}), std::move(*caller),
-                   accepts_parts};
+  return Forwarded{*method, plugin::Buffer::copy_of({message.data(), message.size()}), std::move(*caller)};
 }
 
 plugin::Buffer encode(const Decision& decision) {
@@ -135,10 +130,7 @@ void relay(plugin::Ref<UnaryCall> call, uint64_t timeout_ns) {
       peer::kCallMethod, request, timeout_ns != 0 ? timeout_ns : requests.timeout_ns(),
       [call = std::move(call), leader](const api::RpcError& error, const plugin::Buffer& answer) {
         if (error.ok()) return receive_response(call, leader, answer);
-        if (error == malformed()) return call->finish(member_is_behind());
-        // An older version does not know of this.
-        const bool nothing_done = error.grpc_code == api::GrpcCode::kUnimplemented;
-        call->finish(nothing_done ? api::rpc_error(api::Error::kNoSpace) : error);
+        call->finish(error == malformed() ? member_is_behind() : error);
       });
 }
 
@@ -149,16 +141,7 @@ void carry_out(ServiceContext& context, ProxiedResponses& responses, const peer:
   // A member that has just handed its leadership over serves the call as a follower.
   if (!context.admin().is_leader() && api::is_standby(call->method.id))
     return answer(api::rpc_error(api::Error::kLeaderChanged), {});
-  if (call->accepts_parts)
-    return responses.serve(request.from, std::move(call->caller), call->method.id, call->message,
-                           std::move(answer));
-  auto got = std::make_shared<plugin::Buffer>();
-  OwnCall::start(context, std::move(call->caller), call->method.id, call->message,
-                 {[got](const plugin::Buffer& whole) { *got = whole; },
-                  [got, answer = std::move(answer)](const api::RpcError& error) mutable {
-                    answer(error, error.ok() ? std::move(*got) : plugin::Buffer());
-                  }},
-                 {.most_bytes = ProxiedResponses::kMaxPartBytes});
+  responses.serve(request.from, std::move(call->caller), call->method.id, call->message, std::move(answer));
 }
 
 void request_decision(Call& call, bool with_identity, const plugin::Buffer& request,

@@ -32,7 +32,7 @@ struct Decision {
 };
 
 // At the member. `with_identity`: the leader goes by the call's identity and not by its credentials. `done`
-// gets none if the leader has not decided within an election timeout, or is of a release that cannot.
+// gets none if the leader has not decided within an election timeout.
 void request_decision(Call& call, bool with_identity, const plugin::Buffer& request,
                       UniqueFunction<void(std::optional<Decision>)> done);
 // At the leader.

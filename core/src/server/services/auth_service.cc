@@ -1,7 +1,6 @@
 // The Auth service. The Dispatcher has authorized each call. Changes go through the log; passwords do not,
 // they are hashed and checked before anything is proposed.
 #include "auth/tokens.h"
-#include "peer/hello.h"
 #include "quorate/plugin/base64.h"
 #include "server/services/services.h"
 
@@ -29,8 +28,6 @@ void with_permit(Semaphore& semaphore, Ref<UnaryCall> call, UniqueFunction<void(
 // ---- Changes
 
 void propose_change(ServiceContext& context, Ref<UnaryCall> call, Change change, std::string_view request) {
-  if (const auto error = context.admin().require_protocol(peer::kAuthVersion, "users and roles"))
-    return call->finish(*error);
   const std::string entry = static_cast<char>(change) + std::string(request);
   context.requests().propose(EntryKind::kAuthChange, plugin::Buffer::copy_of({entry.data(), entry.size()}),
                              std::move(call), [&context](UnaryCall& c, Outcome& outcome) {

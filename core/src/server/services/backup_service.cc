@@ -96,9 +96,9 @@ class SnapshotCall final : public ServerStreamCall {
       return flow().wait_to_send({kMemoryBytes}, {response_does_not_fit(kMemoryBytes)},
                                  [self](flow::Grant granted) { self->admit(granted); });
     flow().charge(kMemoryBytes);
-    context().store().freeze([self](const plugin::Status& status,
-                                    mvcc::Store::Frozen frozen) { self->start(status, std::move(frozen)); },
-                             {});
+    context().store().freeze([self](const plugin::Status& status, mvcc::Store::Frozen frozen) {
+      self->start(status, std::move(frozen));
+    });
   }
 
   void start(const plugin::Status& status, mvcc::Store::Frozen frozen) {

@@ -93,13 +93,11 @@ void member(ServiceContext& context, Ref<UnaryCall> call) {
     return call->reply(describe_self(context, request));
   if (context.membership().find(request.ID) == nullptr)
     return call->finish(api::rpc_error(api::Error::kMemberNotFound));
-  context.admin().call_member(
-      MemberId(request.ID), peer::kInspectMethod, call->message(), kMemberTimeoutNs,
-      [call](const api::RpcError& error, plugin::Buffer response) {
-        if (error.ok()) return call->reply(std::move(response));
-        const bool is_older = error.grpc_code == api::GrpcCode::kUnimplemented;
-        call->reply(wire::encode_to_buffer(api::MemberResponse{.error = error.text, .is_older = is_older}));
-      });
+  context.admin().call_member(MemberId(request.ID), peer::kInspectMethod, call->message(), kMemberTimeoutNs,
+                              [call](const api::RpcError& error, plugin::Buffer response) {
+                                if (error.ok()) return call->reply(std::move(response));
+                                call->reply(wire::encode_to_buffer(api::MemberResponse{.error = error.text}));
+                              });
 }
 
 void describe_to_peer(ServiceContext& context, const plugin::Buffer& message,

@@ -97,10 +97,7 @@ class LoadSurvey {
   }
   void add(uint64_t id, const std::string& name, const api::RpcError& error, const plugin::Buffer& response) {
     if (auto report = error.ok() ? decode_report(response) : std::nullopt) return add(std::move(*report));
-    const bool is_older = error.grpc_code == api::GrpcCode::kUnimplemented;
-    const std::string_view cause = is_older     ? std::string_view("it runs an older release")
-                                   : error.ok() ? std::string_view("its response is malformed")
-                                                : std::string_view(error.text);
+    const std::string_view cause = error.ok() ? std::string_view("its response is malformed") : error.text;
     gaps_.push_back(arena_, api::LoadGap{id, arena_.copy(name), arena_.copy(cause)});
     count_down();
   }

@@ -231,8 +231,6 @@ void read(ServiceContext& context, Ref<UnaryCall> call) {
 void write(ServiceContext& context, Ref<UnaryCall> call) {
   v2::Request request;
   if (!decode(*call, call->message(), &request) || !authorize_directory(*call, request)) return;
-  if (const auto error = context.admin().require_protocol(peer::kV2ApiVersion, "keys of the v2 API"))
-    return call->finish(*error);
   if (!request.deletes() && !context.storage_quota().admit(call->message().size() + v2::Store::kNodeBytes))
     return call->finish(api::rpc_error(api::Error::kNoSpace));
   request.time_ns = wall_clock_ns(context);

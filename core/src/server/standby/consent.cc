@@ -17,8 +17,7 @@ struct Consent {
   std::optional<uint64_t> fence;
   size_t missing;  // responses
 
-  void take(const api::RpcError& error, const plugin::Buffer& response) {
-    has_client |= error.grpc_code == api::GrpcCode::kUnimplemented;  // release 0.3.0 cannot report it
+  void take(const plugin::Buffer& response) {
     for (wire::FieldReader field({response.chars(), response.size()}); field.next() && field.is_varint();) {
       if (field.number() == kHasClient) has_client = true;
       if (field.number() == kHasFence) fence = 0;
@@ -50,10 +49,9 @@ void ask_consent(ServiceContext& context, const plugin::Ref<UnaryCall>& call,
   consent->decide();
   for (const auto& [id, info] : membership.members()) {
     if (id == membership.self || !consent->done) continue;
-    context.admin().call_member(MemberId(id), peer::kConsentMethod, call->message(), 2 * kSecond,
-                                [consent](const api::RpcError& error, const plugin::Buffer& response) {
-                                  consent->take(error, response);
-                                });
+    context.admin().call_member(
+        MemberId(id), peer::kConsentMethod, call->message(), 2 * kSecond,
+        [consent](const api::RpcError&, const plugin::Buffer& response) { consent->take(response); });
   }
 }
 

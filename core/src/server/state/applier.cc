@@ -504,6 +504,7 @@ void Applier::checkpoint_leases(mvcc::Apply& apply, std::string_view bytes, uint
   const Index index = state_.store.applied() + 1;
   for (const lease::Checkpoint& proposed : checkpoints) {
     if (!lessor.apply_checkpoint(proposed, index.value, now_ns)) continue;
+    // Nothing needs this record, but it is part of the state hash, which all releases must compute alike.
     if (!lessor.checkpoints_used()) apply.set_meta(lease::kCheckpointsUsedRecord, "1");
     lessor.set_checkpoints_used();
     const std::optional<lease::Checkpoint> stored = lessor.checkpoint(proposed.id);

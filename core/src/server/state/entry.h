@@ -22,19 +22,13 @@ enum class EntryKind : uint8_t {
   kAlarm = 7,
   kPublish = 8,  // api::Member: a member's name and client URLs
   kClusterVersion = 9,
-  kForgetMembers = 10,  // api::MemberListResponse: members that are gone for good (--force-new-cluster)
-  // ---- Peer protocol 2
-  kAuthChange = 11,  // one byte of auth::Change, then its request
-  kLogin = 12,       // auth::encode_login()
-  // ---- Peer protocol 3
-  kV2Write = 13,   // v2::Request
-  kV2Expire = 14,  // the leader's wall clock in nanoseconds, in decimal
-  // Stands for a forwarded entry that the leader has refused. It needs no newer protocol: releases that do
-  // not know it fail the request, too.
-  kRefusal = 15,
-  // ---- Peer protocol 4
-  kLeaseCheckpoint = 16,  // lease::encode_checkpoints()
-  // ---- Peer protocol 5
+  kForgetMembers = 10,      // api::MemberListResponse: members that are gone for good (--force-new-cluster)
+  kAuthChange = 11,         // one byte of auth::Change, then its request
+  kLogin = 12,              // auth::encode_login()
+  kV2Write = 13,            // v2::Request
+  kV2Expire = 14,           // the leader's wall clock in nanoseconds, in decimal
+  kRefusal = 15,            // stands for a forwarded entry that the leader has refused
+  kLeaseCheckpoint = 16,    // lease::encode_checkpoints()
   kStandbyChanges = 17,     // backup::ChangeBatch, with at most one revision
   kStandbyCommand = 18,     // StandbyCommand
   kLast = kStandbyCommand,  // each kind also needs a row in entry_kinds.h

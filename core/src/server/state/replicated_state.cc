@@ -1,7 +1,6 @@
 #include "server/state/replicated_state.h"
 
 #include "base/assert.h"
-#include "peer/hello.h"
 #include "server/state/members_record.h"
 
 namespace quorate::server {
@@ -21,13 +20,6 @@ ReplicatedState::ReplicatedState(const NodeOptions& options)
 bool ReplicatedState::is_learner() const {
   const MemberInfo* self = membership.find(membership.self);
   return self != nullptr && self->is_learner;
-}
-
-uint32_t ReplicatedState::required_protocol() const {
-  if (standby.role != StandbyRole::kNone) return peer::kStandbyVersion;
-  if (lessor.checkpoints_used()) return peer::kLeaseCheckpointVersion;
-  if (v2.was_written()) return peer::kV2ApiVersion;
-  return auth.revision() > 1 ? peer::kAuthVersion : peer::kOldestVersion;
 }
 
 std::unique_ptr<mvcc::Store>* ReplaceableState::prepare_store(std::string directory) {

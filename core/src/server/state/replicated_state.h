@@ -51,8 +51,6 @@ class ReplicatedState {
   const std::string& base_members() const { return base_members_; }
 
   bool is_learner() const;
-  // The oldest peer protocol whose members can apply this cluster's log.
-  uint32_t required_protocol() const;
 
  protected:
   explicit ReplicatedState(const NodeOptions& options);

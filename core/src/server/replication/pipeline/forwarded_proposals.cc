@@ -21,12 +21,9 @@ LeaderAnswer ForwardedProposals::accept(MemberId from, const plugin::Buffer& mes
     const Origin origin = origin_of(entry);
     const std::optional<EntryView> view = decode_entry(entry);
     if (origin.member != from.value || !view) return malformed_entries();
-    // The sender may have admitted it by older users and roles. Release 0.2.0 sends no index, and its own
-    // entries name no caller.
-    if (call.applied) {
-      if (const MaybeError denial = parts_.authorize(*view))
-        entry = with_origin(encode_refusal(*denial), origin);
-    }
+    // The sender may have admitted it by older users and roles.
+    if (const MaybeError denial = parts_.authorize(*view))
+      entry = with_origin(encode_refusal(*denial), origin);
     const Receipts::Verdict verdict = seen_.add(origin.member, call.first_request, origin.request);
     if (verdict == Receipts::Verdict::kNonsense) return malformed_entries();
     if (verdict == Receipts::Verdict::kNew) fresh.push_back(std::move(entry));

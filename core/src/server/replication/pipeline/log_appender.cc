@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "server/disk/rollback_guard.h"
 #include "server/replication/single_member.h"
 #include "telemetry/log.h"
 
@@ -10,7 +9,6 @@ namespace quorate::server {
 
 void LogAppender::append(raft::AppendTask task) {
   QUORATE_ASSERT(unsynced_.empty() || unsynced_.back().id.number < task.id.number, "appends come in order");
-  parts_.wal.require_version(wal_version_for_entries(task.entries));
   wal::Batch batch;
   batch.hard_state = task.hard_state;
   batch.entries = std::move(task.entries);
