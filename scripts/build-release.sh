@@ -1,10 +1,8 @@
 # shellcheck shell=bash
 # Call these from the root of the repository.
 
-# 0.1.0 to 0.10.0
-releases=(4f02aaf bd97b5e a78556f a51795b d2698b5 db25a7e 4bb2931 5475bd1 b7561b9 1638aeb)
 # shellcheck disable=SC2034 # for the scripts that source this file
-last_release=${releases[-1]}
+last_release=1638aeb # 0.10.0
 
 # check_out COMMIT: puts the sources of that commit into build/COMMIT.
 check_out() {
@@ -21,10 +19,6 @@ check_out() {
       git -C "$source_dir.part" checkout --quiet --detach "$commit" &&
       chmod -R go-w "$source_dir.part" &&
       mv "$source_dir.part" "$source_dir" || return
-  fi
-  # Releases up to 0.9.0 need two more libraries. Without apt, their CMake names what is missing.
-  if grep -q spdlog "$source_dir/host/CMakeLists.txt" && command -v apt-get >/dev/null; then
-    scripts/install-deps --build libspdlog-dev libfmt-dev </dev/null
   fi
 }
 

@@ -88,7 +88,7 @@ groups:
           summary: "{{ $labels.job }} has a learner beside an even number of voters."
           description: A replacement may be unfinished. Start the learner, and promote it.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratelearnernotpromoted
-      # Members and plugins before 0.8.0 report only the expiry.
+      # A channel plugin may report only the expiry.
       - alert: QuorateCertificateExpiresSoon
         expr: >-
           quorate_certificate_expiry_timestamp_seconds{job=~".*quorate.*"} - time() < 14 * 86400
@@ -242,10 +242,7 @@ groups:
           description: Check the network, or raise --heartbeat-interval and --election-timeout.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateslowpeerlink
       - alert: QuorateWatchersBehind
-        # Members before 0.5.0 report only the revisions.
-        expr: >-
-          quorate_watch_lag_seconds{job=~".*quorate.*"} >= 10
-          or min_over_time(quorate_watch_lag_revisions{job=~".*quorate.*"}[9m]) > 10000
+        expr: quorate_watch_lag_seconds{job=~".*quorate.*"} >= 10
         for: 1m
         labels: {severity: warning}
         annotations:

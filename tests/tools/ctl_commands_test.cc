@@ -125,7 +125,7 @@ TEST(Parser, ReadsGoFlagSyntax) {
 }
 
 // A failure here means that a new command lacks added() in the command table.
-TEST(Parser, AbbreviationsOfRelease020KeepTheirMeaning) {
+TEST(Parser, AbbreviationsOfEtcdctlKeepTheirMeaning) {
   const std::pair<const char*, const char*> groups[] = {
       {"",
        "put get del watch txn compaction lease lock elect member endpoint alarm defrag move-leader snapshot "
@@ -158,19 +158,6 @@ TEST(Parser, AbbreviationsOfRelease020KeepTheirMeaning) {
   }
   EXPECT_EQ(meaning("", "stat"), "status");
   EXPECT_EQ(meaning("", "loca"), "local-cluster");
-}
-
-TEST(Parser, APrefixStandsForACommandOfTheLowestGeneration) {
-  ctl::Program program;
-  program.commands = {{.name = "stand", .generation = 1},
-                      {.name = "state", .generation = 1},
-                      {.name = "snap"},
-                      {.name = "stateful", .generation = 2},
-                      {.name = "sn", .generation = 2}};
-  const std::pair<const char*, int> cases[] = {{"s", 2}, {"sta", -1}, {"stat", 1}, {"statef", 3}, {"sn", 4}};
-  for (const auto& [word, index] : cases)
-    EXPECT_EQ(ctl::find_subcommand(program, nullptr, word), index < 0 ? nullptr : &program.commands[index])
-        << word;
 }
 
 TEST(Parser, EveryFlagMayStandBeforeEachWordOfItsCommand) {

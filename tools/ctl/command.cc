@@ -363,9 +363,8 @@ const Command* find_subcommand(const Program& program, const Command* group, std
   for (const Command* command : subcommands(program, group)) {
     if (last_word(*command) == word || command->alias == word) return command;
     if (!last_word(*command).starts_with(word)) continue;
-    if (!abbreviated.empty() && command->generation < abbreviated[0]->generation) abbreviated.clear();
-    if (abbreviated.empty() || command->generation == abbreviated[0]->generation)
-      abbreviated.push_back(command);
+    if (!abbreviated.empty() && command->is_added < abbreviated[0]->is_added) abbreviated.clear();
+    if (abbreviated.empty() || command->is_added == abbreviated[0]->is_added) abbreviated.push_back(command);
   }
   if (word == "set") return nullptr;  // it means the v2 command, and never `setup`
   return abbreviated.size() == 1 ? abbreviated[0] : nullptr;

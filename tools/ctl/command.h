@@ -59,7 +59,7 @@ struct Command {
   std::function<int(const Arguments&)> run = {};  // returns the exit code or throws Failure
   std::string_view alias = {};                    // another spelling of the last word of the name
   bool ignores_extra_operands = false;            // with a warning; only for commands that change nothing
-  int generation = 0;  // higher for later releases; a prefix stands for a command of the lowest that has it
+  bool is_added = false;  // etcdctl lacks it, so a prefix stands for it only if it fits no command of etcdctl
 };
 
 struct Program {
@@ -115,8 +115,8 @@ std::string suggestion(std::string_view word, const std::vector<std::string>& ca
 
 // The commands directly below `group`; null stands for the program.
 std::vector<const Command*> subcommands(const Program& program, const Command* group);
-// The one of them that `word` names or uniquely abbreviates, or null. A command of a later generation does
-// not make an abbreviation ambiguous.
+// The one of them that `word` names or uniquely abbreviates, or null. An added command does not make an
+// abbreviation of etcdctl's ambiguous.
 const Command* find_subcommand(const Program& program, const Command* group, std::string_view word);
 // The last word of the command's name.
 std::string_view last_word(const Command& command);

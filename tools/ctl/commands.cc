@@ -48,10 +48,9 @@ Command lenient(Command command) {
   return command;
 }
 
-// For a command that release 0.2.0 lacks (generation 1), 0.3.0 too (2), 0.4.0 too (3), 0.6.0 too (4),
-// 0.7.0 too (5) or 0.9.0 too (6), so that the abbreviations in scripts keep their meaning.
-Command added(Command command, int generation = 1) {
-  command.generation = generation;
+// For a command that etcdctl lacks, so that the abbreviations in scripts keep their meaning.
+Command added(Command command) {
+  command.is_added = true;
   return command;
 }
 
@@ -139,9 +138,9 @@ std::vector<Command> key_commands() {
      {kPrefix, kFromKey,
       {"prev-kv", kBool, "", "Print the deleted keys and values"},
       {"range", kBool, "", "On a terminal, delete up to RANGE_END without a warning and a delay"}}, del},
-    added(keys::ls_command(), 5),
-    added(keys::export_command(), 5),
-    added(keys::import_command(), 5),
+    added(keys::ls_command()),
+    added(keys::export_command()),
+    added(keys::import_command()),
     {"watch", "[KEY [RANGE_END]] [-- COMMAND...]", 0, kAnyNumber, "Print changes of keys as they happen",
      "If its member fails, the watch resumes on another endpoint. ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END may "
      "stand for the arguments.\n\n"
@@ -204,8 +203,8 @@ std::vector<Command> cluster_commands() {
      "quoratectl status\n"
      "quoratectl --endpoints=10.0.0.1:2379 status -w json", {}, status::run}),
     added(du_command()),
-    added(top_command(), 2),
-    added(bundle::command(), 6),
+    added(top_command()),
+    added(bundle::command()),
     added(console::command()),
 
     {"member", "", 0, 0, "List and change the members of the cluster"},
@@ -224,7 +223,7 @@ std::vector<Command> cluster_commands() {
      {{"peer-urls", kList, "", "Peer URLs of the new member (default: those of the old one)"},
       {"force", kBool, "", "Replace a member that responds, or beside another learner"},
       {"no-wait", kBool, "", "End once the learner is added; `member promote NAME --wait` does the rest"}},
-     member_replace}, 4),
+     member_replace}),
     {"member update", "MEMBER", 1, 1, "Change a member's peer URLs", kMemberOperand,
      "quoratectl member update 8e9e05c52164694d --peer-urls=http://10.0.0.9:2380", {kPeerUrls}, member_update},
     {"member remove", "MEMBER", 1, 1, "Remove a member", kMemberOperand,
@@ -252,7 +251,7 @@ std::vector<Command> cluster_commands() {
      "It waits for as long as the member responds, unless --command-timeout is given.",
      "quoratectl defrag --cluster\nquoratectl defrag --data-dir=/var/lib/quorate",
      {kCluster, kStoppedData, kStoppedWal, kStoppedPlugins, kLockTimeout}, defrag},
-    added(restore_keys::command(), 3),
+    added(restore_keys::command()),
     added({"hashkv", "FILE", 1, 1, "Print the hash of a snapshot's keys and history",
      "Needs no server. FILE may also be etcd's database, or the data directory of a stopped member.",
      "quoratectl hashkv backup.db",
@@ -367,7 +366,7 @@ std::vector<Command> auth_commands() {
 
 std::vector<Command> local_commands() {
   return {
-    added(setup::command(), 4),
+    added(setup::command()),
     added(statefulset::agent_command()),
     added({"local-cluster", "[-- FLAG...]", 0, kAnyNumber, "Run a cluster on this machine, to try things out",
      "Runs until interrupted. A later start with the same --data-dir continues with the same members and data. "

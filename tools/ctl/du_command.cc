@@ -41,8 +41,7 @@ UsageResponse scan(const Context& context, const UsageRequest& request, const cl
       context.connection()->call("/quoratepb.Inspect/Usage", request, response, options);
   if (status.code == client::Code::kUnimplemented)
     throw Failure(kError,
-                  "this server cannot sum sizes by prefix: it lacks the call Inspect.Usage, as etcd and "
-                  "Quorate before 0.3.0 do");
+                  "this server cannot sum sizes by prefix: like etcd, it lacks the call Inspect.Usage");
   check_permitted(status, "the role root");
   return response;
 }

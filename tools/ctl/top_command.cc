@@ -33,20 +33,11 @@ LoadRequest load_request_of(const Arguments& arguments) {
 
 LoadResponse fetch_load(const Context& context, const LoadRequest& request) {
   LoadResponse response;
-  const auto ask = [&](const Context& asked) {
-    return asked.connection()->call("/quoratepb.Inspect/Load", request, response, {.require_leader = false});
-  };
-  const client::Status status = ask(context);
-  // During an upgrade, another member may have the call.
-  if (status.code == client::Code::kUnimplemented && context.endpoints().size() > 1) {
-    for (const std::string& endpoint : context.endpoints())
-      if (ask(context.at(endpoint)).ok()) return response;
-  }
+  const client::Status status =
+      context.connection()->call("/quoratepb.Inspect/Load", request, response, {.require_leader = false});
   if (status.code == client::Code::kUnimplemented)
-    throw Failure(
-        kError,
-        "this server does not count its callers: it lacks the call Inspect.Load, as etcd and Quorate "
-        "before 0.4.0 do");
+    throw Failure(kError,
+                  "this server does not count its callers: like etcd, it lacks the call Inspect.Load");
   if (status.code == client::Code::kDeadlineExceeded || status.code == client::Code::kUnavailable)
     throw Failure(kError, status.message +
                               "; if the cluster has no quorum, a password cannot log in: use root's "

@@ -1,4 +1,4 @@
-{{/* With --reuse-values an upgrade keeps the old chart's defaults, so values that 0.3.0 lacks may be absent. */}}
+{{/* A section whose lines are all commented out is null, so optional sections are read as (.Values.X).Y. */}}
 
 {{/* Not the chart's name, which an alias changes: the volumes are named after this. */}}
 {{- define "quorate.app" -}}

@@ -182,11 +182,9 @@ class Top(MemberTest):
             self.ctl(*step.split(" "))
         self.assertIn("root's certificate", self.ctl("--user=root:r", "--command-timeout=2s", "top"))
 
-    def test_tries_another_endpoint_if_one_lacks_the_call(self):
-        with Member("etcd") as older:
-            self.assertIn("does not count its callers", self.ctl_at(older.url, "top"))
-            for _ in range(5):
-                self.assertIn("CALLER", self.ctl_at(f"{older.url},{self.member.url}", "top"))
+    def test_says_that_etcd_lacks_the_call(self):
+        with Member("etcd") as etcd:
+            self.assertIn("does not count its callers", self.ctl_at(etcd.url, "top"))
 
     def test_refreshes_on_a_terminal_and_outlasts_the_member(self):
         ours, theirs = pty.openpty()

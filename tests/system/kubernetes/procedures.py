@@ -29,8 +29,8 @@ class Procedures:
         repository, _, tag = options.image.rpartition(":")
         self.image = {"repository": repository, "tag": tag}
 
-    def change(self, *flags, reuse="--reset-then-reuse-values", **values):
-        self.helm("upgrade", "db", CHART, reuse, *flags, "-f", "-", stdin=json.dumps(values))
+    def change(self, *flags, **values):
+        self.helm("upgrade", "db", CHART, "--reset-then-reuse-values", *flags, "-f", "-", stdin=json.dumps(values))
 
     def check(self, what):
         return self.store.check(what, self.count)
@@ -98,8 +98,7 @@ class Procedures:
             values["image"] = dict(zip(("repository", "tag"), self.options.old_image.rsplit(":", 1)))
         self.helm("install", "db", self.options.old_chart or CHART, "-f", "-", stdin=json.dumps(values))
         self.check("installation")
-        # With this flag the chart gets the old one's defaults, which lack the newer values.
-        self.change(reuse="--reuse-values", image=self.image, podAnnotations={"upgraded": "yes"})
+        self.change(image=self.image, podAnnotations={"upgraded": "yes"})
         self.check("upgrade from the old chart" if self.options.old_chart else "upgrade")
         assert "is healthy" in self.helm("test", "db", "--logs", f"--timeout={TIMEOUT}s")
         assert f"{SET}-{self.count - 1}".encode() in self.ctl("status")

@@ -128,7 +128,7 @@ class Files(ShellTest):
         record.write_text(text)
         self.sh("quoratectl setup b=h --client-port=12379 --peer-port=12380")
         old, new = json.loads(text), json.loads(record.read_text())
-        self.assertEqual({**new, "holders": new["holders"][:-1]}, old)
+        self.assertEqual({**new, "holders": new["holders"][:-1]}, {**old, "version": 2})
         self.assertIn("a=https://db.example:12380", (member / "quorate.env").read_text())
         self.assertIn(old["holders"][2]["serials"]["ca"][0], self.sh(f"openssl crl -text -in {member}/revoked.crl"))
 
@@ -148,7 +148,6 @@ class Files(ShellTest):
         self.assertIn("--metrics-port adds one", output)
         # The endpoints that 0.7.0 left behind look like an operator's edit, so they are only printed.
         self.assertRegex(printed(output, "Give these endpoints"), "0.3:2379.*0.4:2379")
-        self.assertIn('"version": 1', self.text("ca/setup.json"))
         self.assertFalse((self.files / "prometheus").exists())
         output = self.sh("quoratectl setup --metrics-port=2381")
         self.assertIn("need no login", output)

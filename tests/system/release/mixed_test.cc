@@ -22,8 +22,6 @@ class MixedUpgrade : public testing::Test {
 
   void SetUp() override {
     ASSERT_NE(env_or("QUORATE_OLD_BUILD", ""), "") << "run scripts/soak.d/30-upgrade";
-    old_version_ = split_lines(run({{old_binary_, "--version"}}).out).at(0);
-    if (strverscmp(old_version_.c_str(), "quorate 0.4.0") < 0) GTEST_SKIP() << "only from 0.4.0 on";
     ASSERT_TRUE(cluster_.start()) << cluster_.log();
   }
 
@@ -34,7 +32,6 @@ class MixedUpgrade : public testing::Test {
     ASSERT_TRUE(cluster_.restart(i)) << cluster_.log();
     ASSERT_TRUE(cluster_.caught_up()) << cluster_.log();
   }
-  bool runs_0_4(size_t i) const { return !is_new_.at(i) && old_version_ == "quorate 0.4.0"; }
 
   std::string grant(size_t i, int ttl = 3600) {
     std::string id = std::to_string(++last_lease_);
@@ -114,8 +111,7 @@ class MixedUpgrade : public testing::Test {
           SCOPED_TRACE(method + " at " + cluster_.name(first) + ", then at " + cluster_.name(retry));
           const Contest contest{method, "contest" + std::to_string(last_lease_), first, retry};
           retry_for_a_free_name(contest, leader);
-          // 0.4.0 removes a waiter's key whoever holds it by then, also in a cluster of its own.
-          if (!runs_0_4(first)) retry_behind_a_holder(contest);
+          retry_behind_a_holder(contest);
         }
       }
     }
@@ -184,7 +180,6 @@ class MixedUpgrade : public testing::Test {
   }
 
   const std::string old_binary_ = env_or("QUORATE_OLD_BUILD", "") + "/bin/quorate";
-  std::string old_version_;
   ServerKind kind_{"quorate", old_binary_, true};
   // A pause must cause no election.
   Cluster cluster_{kind_, std::vector(kMembers, ServerSetup{.flags = {"--election-timeout=3000"}})};
@@ -219,7 +214,6 @@ TEST_F(MixedUpgrade, KeepsLocksElectionsLeasesAndWatches) {
 }
 
 TEST_F(MixedUpgrade, EachVersionTransfersLeadershipToAPreferredMemberOfTheOther) {
-  if (runs_0_4(0)) GTEST_SKIP() << "only from 0.5.0 on";
   for (const size_t i : {0, 1}) {
     cluster_[i].setup().flags.push_back("--leader-priority=" + std::to_string(8 + i));
     ASSERT_NO_FATAL_FAILURE(restart(i, i == 0));

@@ -1,5 +1,5 @@
-// A release's binary and plugin files beside the current ones. scripts/soak.d/30-upgrade builds each release
-// and names its build tree in QUORATE_OLD_BUILD.
+// A release's binary and plugin files beside the current ones. scripts/soak.d/30-upgrade builds the last
+// release and names its build tree in QUORATE_OLD_BUILD.
 #include <gtest/gtest.h>
 
 #include <filesystem>
@@ -44,7 +44,6 @@ void check_caller_is_kept(const Server& member, const Server& other) {
   EXPECT_EQ(try_as(token, member, "LeaseGrant", "ID: 7 TTL: 600"), "ok");
   EXPECT_EQ(try_as(token, member, "LeaseTimeToLive", "ID: 7 keys: true"), "ok");
   EXPECT_EQ(try_as(token, member, "LeaseRevoke", "ID: 7"), "ok");
-  // A current follower asks the leader about this, which a leader of 0.2.0 does not implement.
   EXPECT_EQ(try_as(token, member, "HashKV", ""), kDenied);
   call_text(member, "HashKV", "");
 }
@@ -54,11 +53,6 @@ class Upgrade : public testing::Test {
   void SetUp() override {
     ASSERT_TRUE(!old_build_.empty() && std::filesystem::exists(old_binary()))
         << "QUORATE_OLD_BUILD must name a built release, with bin/quorate: run scripts/soak.d/30-upgrade";
-    const Ended version = run({{old_binary(), "--version"}, {}, {}});
-    ASSERT_EQ(version.code, 0) << version.err;
-    has_users_ = !version.out.starts_with("quorate 0.1.0\n");
-    has_checkpoints_ = has_users_ && !version.out.starts_with("quorate 0.2.0\n");
-    allows_rollback_ = has_checkpoints_ && !version.out.starts_with("quorate 0.3.0\n");
   }
   void TearDown() override { set_default_token(""); }
 
@@ -66,15 +60,11 @@ class Upgrade : public testing::Test {
 
   // Every engine and transport of the release, and both transports between members.
   std::vector<ServerSetup> members() const {
-    std::vector<std::string> flags, transports = {"transport-grpc", "transport-tcp"};
-    std::vector<std::string> engines = {"storage-rocksdb", "storage-leveldb", "storage-memory"};
-    if (has_users_) {
-      flags = {"--enable-v2", "--bcrypt-cost=4"};
-      transports.emplace_back("transport-http");
-      engines.emplace_back("storage-lmdb");
-    }
-    if (has_checkpoints_)
-      flags.insert(flags.end(), {"--feature-gates=LeaseCheckpoint=true", "--index-records=on"});
+    const std::vector<std::string> flags = {"--enable-v2", "--bcrypt-cost=4",
+                                            "--feature-gates=LeaseCheckpoint=true", "--index-records=on"},
+                                   transports = {"transport-grpc", "transport-tcp", "transport-http"},
+                                   engines = {"storage-rocksdb", "storage-leveldb", "storage-memory",
+                                              "storage-lmdb"};
     std::vector<ServerSetup> all;
     all.reserve(engines.size());
     for (const std::string& engine : engines)
@@ -97,13 +87,12 @@ class Upgrade : public testing::Test {
 
   bool restart(Cluster& cluster, size_t i) const {
     if (!cluster.restart(i)) return false;
-    if (has_users_) log_in_as_root(cluster[i]);
+    log_in_as_root(cluster[i]);
     return true;
   }
 
   // Writes a v2 key through each member, and finds all that were written so far on each.
   void check_users_and_v2_keys(Cluster& cluster) {
-    if (!has_users_) return;
     for (size_t i = 0; i < cluster.size(); ++i) {
       SCOPED_TRACE("through " + cluster.name(i));
       check_caller_is_kept(cluster[i], cluster[(i + 1) % cluster.size()]);
@@ -148,9 +137,6 @@ class Upgrade : public testing::Test {
   void check_released_auth_plugins() const;
 
   const std::string old_build_ = env_or("QUORATE_OLD_BUILD", "");
-  bool has_users_ = false;        // and v2 keys, HTTP, LMDB and auth plugins
-  bool has_checkpoints_ = false;  // of leases, and index records
-  bool allows_rollback_ = false;
   int v2_keys_ = 0;
 };
 
@@ -158,15 +144,14 @@ TEST_F(Upgrade, MembersOneByOneUnderLoad) {
   ServerKind kind{"quorate", old_binary(), true};  // members read it at each start
   Cluster cluster(kind, members());
   ASSERT_TRUE(cluster.start()) << cluster.log();
-  if (has_users_) add_users(cluster[0]);
+  add_users(cluster[0]);
   Load load(cluster.endpoints(), {.patience = Millis(10000)});
   ASSERT_TRUE(load.progress(500)) << cluster.log();
   check_users_and_v2_keys(cluster);
   // A binary, and the members that are killed instead of stopped before they change to it.
-  std::vector<std::pair<std::string, std::set<size_t>>> steps = {{quorate().binary, {1}}};
   // Two rollbacks, so that the release opens each engine after a clean stop and after a crash.
-  if (allows_rollback_)
-    steps.insert(steps.end(), {{old_binary(), {0, 2}}, {quorate().binary, {0, 3}}, {old_binary(), {1, 3}}});
+  const std::vector<std::pair<std::string, std::set<size_t>>> steps = {
+      {quorate().binary, {1}}, {old_binary(), {0, 2}}, {quorate().binary, {0, 3}}, {old_binary(), {1, 3}}};
   for (const auto& [binary, killed] : steps) {
     std::cout << "changing every member to " << binary << '\n';
     kind.binary = binary;
@@ -179,7 +164,6 @@ TEST_F(Upgrade, MembersOneByOneUnderLoad) {
 }
 
 TEST_F(Upgrade, EachVersionJoinsByASnapshotOfTheOther) {
-  if (!allows_rollback_) GTEST_SKIP() << "only from 0.4.0 on";
   ServerKind kind{"quorate", old_binary(), true};
   const ServerSetup setup{.flags = {"--snapshot-count=100"}};
   Cluster cluster(kind, {setup});
@@ -261,7 +245,7 @@ TEST_F(Upgrade, ReleasedPluginsRunInTheCurrentHost) {
   }
   Cluster cluster(quorate(), setups);
   ASSERT_TRUE(cluster.start()) << cluster.log();
-  if (has_users_) add_users(cluster[0]);
+  add_users(cluster[0]);
   Load load(cluster.endpoints(), {.patience = Millis(10000)});
   for (size_t i = 0; i < cluster.size(); ++i) {
     expect_released_plugins(cluster[i], {released[i].engine});
@@ -274,7 +258,7 @@ TEST_F(Upgrade, ReleasedPluginsRunInTheCurrentHost) {
   }
   load.stop();
   EXPECT_EQ(check_cluster(cluster, load), "") << cluster.log();
-  if (has_users_) check_released_auth_plugins();
+  check_released_auth_plugins();
 }
 
 }  // namespace

@@ -147,14 +147,10 @@ Generations Record::generations(const std::string& ca) const {
 
 std::string format_record(const Record& record) {
   nlohmann::json json = record;
-  int version = 1;
-  for_each_optional_field(json, [&](nlohmann::json& object, const char* key, const nlohmann::json& usual) {
-    if (object.at(key) == usual)
-      object.erase(key);
-    else
-      version = 2;
+  for_each_optional_field(json, [](nlohmann::json& object, const char* key, const nlohmann::json& usual) {
+    if (object.at(key) == usual) object.erase(key);
   });
-  json["version"] = version;
+  json["version"] = 2;
   return json.dump(2) + "\n";
 }
 

@@ -31,7 +31,7 @@ struct DueClient {
   bool is_connected = false;
 };
 
-// Keys are digests of public keys. etcd, and members before 0.8.0, give only `expiries`.
+// Keys are digests of public keys. etcd, and some channel plugins, give only `expiries`.
 struct TlsReport {
   struct Revocations {
     std::string digest;

@@ -40,7 +40,7 @@ class ExpiryReader {
   }
 
   std::map<std::string, Expiry> by_option_;
-  std::vector<Expiry> earliest_;  // all that members and plugins before 0.8.0 report
+  std::vector<Expiry> earliest_;  // all that some channel plugins report
 };
 
 void add_tls_sample(Sample& sample, TlsReport* tls) {

@@ -30,22 +30,6 @@ tests:
         exp_samples: [{labels: '{alertname="QuorateWatchersBehind", instance="stuck"}', value: 1}]
       - {expr: *firing, eval_time: 3m, exp_samples: []}
 
-  - name: a watcher that is many revisions behind, on members with and without the lag in seconds
-    interval: 1m
-    input_series:
-      - {series: 'quorate_watch_lag_revisions{job="quorate", instance="old"}', values: 0 20000+0x11}
-      - {series: 'quorate_watch_lag_revisions{job="quorate", instance="new"}', values: 0 20000+0x11}
-      - {series: 'quorate_watch_lag_seconds{job="quorate", instance="new"}', values: 0+60x12}
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 9m
-        exp_samples: [{labels: '{alertname="QuorateWatchersBehind", instance="new"}', value: 1}]
-      - expr: *firing
-        eval_time: 11m
-        exp_samples:
-          - {labels: '{alertname="QuorateWatchersBehind", instance="new"}', value: 1}
-          - {labels: '{alertname="QuorateWatchersBehind", instance="old"}', value: 1}
-
   - name: a member lacks an auth plugin for long, during a rolling restart, or has only another engine
     interval: 1m
     input_series:
