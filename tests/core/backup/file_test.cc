@@ -11,6 +11,7 @@
 #include "snapshot/receiver.h"
 #include "support/process.h"
 #include "support/snapshot/rig.h"
+#include "wal/wal.h"
 #include "wire/writer.h"
 
 namespace quorate::test {

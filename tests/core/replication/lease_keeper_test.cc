@@ -26,11 +26,10 @@ class LeaseKeeperTest : public ComponentTest {
   void renew() { keeper.serve({Question::kRenewLease, kLease, {}}, record_response()); }
   bool is_revoking() const { return proposals.size() != 0; }
 
-  LeaseKeeper keeper{
-      {executor, data->state.lessor, health, proposals, reads, queue, data->state.auth, data->state.standby,
-       data->state.alarms, data->status, *data->env.metrics,
-       [this](const AskCall&, ReadBarriers::Done done) { done(denial); }},
-      {scheduler, log.get(), data->state.lessor, proposals, data->status, 0, 0, [] { return MaybeError(); }}};
+  LeaseKeeper keeper{{executor, data->state.lessor, health, proposals, reads, queue, data->state.auth,
+                      data->state.standby, data->state.alarms, data->status, *data->env.metrics,
+                      [this](const AskCall&, ReadBarriers::Done done) { done(denial); }},
+                     {scheduler, data->state.lessor, proposals, data->status, 0, 0}};
 };
 
 TEST_F(LeaseKeeperTest, AnAbandonedLeaseIsRevokedOnce) {

@@ -97,7 +97,7 @@ TEST_P(IndexRecordsOf, ASnapshotIsTheSameWithThemAndTheReceiverMakesItsOwn) {
                   .ok());
   for (uint64_t number = 0; !receiver->loader().complete(); ++number) {
     plugin::Buffer chunk, other;
-    ASSERT_TRUE(sources[0]->read(number, 0, &chunk).ok() && sources[1]->read(number, 0, &other).ok());
+    ASSERT_TRUE(sources[0]->read(number, &chunk).ok() && sources[1]->read(number, &other).ok());
     ASSERT_EQ(mvcc::chars_of(chunk.view()), mvcc::chars_of(other.view())) << number;
     ASSERT_TRUE(receiver->add(chunk.view()).ok());
   }
