@@ -1,7 +1,6 @@
 // Takes a snapshot's chunks, and fills an empty engine with what they hold.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 

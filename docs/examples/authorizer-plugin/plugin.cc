@@ -81,5 +81,5 @@ Status check_options(plugin::View<plugin::Option> given) noexcept {
 
 }  // namespace
 
-// kNeedsAbi11: lists and CallerAuthorizer. An older host refuses the plugin instead of ignoring its policy.
+// kNeedsAbi11: the plugin takes a list.
 QUORATE_PLUGIN(kAuth, "freeze", "1.0.0", 0, create, check_options, plugin::kNeedsAbi11);

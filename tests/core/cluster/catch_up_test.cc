@@ -246,11 +246,13 @@ TEST_F(AbsenceTest, ASnapshotEndsTheWaitForAPhysicalCompaction) {
   for (size_t i = 0; i < rig.size(); ++i) {
     rig.member(i).options.compaction_batch_limit = 1;
     rig.member(i).options.compaction_sleep_ns = 3600 * kSecond;
+    rig.member(i).options.compaction_follows_writes = false;
   }
   start_all();
   leader = rig.leader();
   learner = (leader + 1) % 3;
-  write(120);
+  write(100);
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(put(leader, "overwritten", "v"));
   const auto call = rig.client().open(rig.member(learner).client_url, "/etcdserverpb.KV/Compact");
   call->send(api::CompactionRequest{.revision = 121, .physical = true});
   call->half_close();
@@ -262,7 +264,7 @@ TEST_F(AbsenceTest, ASnapshotEndsTheWaitForAPhysicalCompaction) {
     write(20);
     rig.time.run_for(kSecond / 4);
   }
-  ASSERT_FALSE(call->ended);
+  ASSERT_FALSE(call->ended) << call->text;
   rig.member(learner).machine->resume();
   ASSERT_TRUE(runs_until([&] { return snapshots() == 1; })) << rig.logs();
   ASSERT_TRUE(runs_until([&] { return call->ended; }));

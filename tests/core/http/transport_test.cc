@@ -241,8 +241,8 @@ TEST(Http1, StalledBodiesShareOneBudgetAndYieldToOthers) {
   EXPECT_LT(held, 8 * kMiB);
   rig.reconnect();
   EXPECT_EQ(body_of(rig.send(post("/echo", "small"))), "POST small");
-  for (int i = 0; i < 12; ++i)
-    for (FakeConnection* connection : stalled) connection->advance(kSecond / 4);
+  for (int i = 0; i < 30; ++i)
+    for (FakeConnection* connection : stalled) connection->advance(kSecond / 10);
   rig.client = stalled[0];
   EXPECT_EQ(status_of(rig.receive()), "503");
   EXPECT_FALSE(stalled.back()->is_paused());

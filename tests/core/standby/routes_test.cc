@@ -47,23 +47,23 @@ Maintenance/HashKV        waits   waits   waits   here    no      waits
 Maintenance/Snapshot      waits   no      waits   here    waits   waits
 Maintenance/MoveLeader    waits   waits   waits   here    no      waits
 Maintenance/Downgrade     waits   waits   waits   here    no      waits
-Auth/AuthEnable           log     leader  log     no      no      log
-Auth/AuthDisable          log     leader  log     no      no      log
+Auth/AuthEnable           log     leader  log     log     no      log
+Auth/AuthDisable          log     leader  log     log     no      log
 Auth/AuthStatus           barrier leader  barrier barrier no      barrier
 Auth/Authenticate         barrier leader  barrier barrier no      barrier
-Auth/UserAdd              waits   leader  waits   no      no      waits
+Auth/UserAdd              waits   leader  waits   waits   no      waits
 Auth/UserGet              barrier leader  barrier barrier no      barrier
 Auth/UserList             barrier leader  barrier barrier no      barrier
-Auth/UserDelete           log     leader  log     no      no      log
-Auth/UserChangePassword   log     leader  log     no      no      log
-Auth/UserGrantRole        log     leader  log     no      no      log
-Auth/UserRevokeRole       log     leader  log     no      no      log
-Auth/RoleAdd              log     leader  log     no      no      log
+Auth/UserDelete           log     leader  log     log     no      log
+Auth/UserChangePassword   log     leader  log     log     no      log
+Auth/UserGrantRole        log     leader  log     log     no      log
+Auth/UserRevokeRole       log     leader  log     log     no      log
+Auth/RoleAdd              log     leader  log     log     no      log
 Auth/RoleGet              barrier leader  barrier barrier no      barrier
 Auth/RoleList             barrier leader  barrier barrier no      barrier
-Auth/RoleDelete           log     leader  log     no      no      log
-Auth/RoleGrantPermission  log     leader  log     no      no      log
-Auth/RoleRevokePermission log     leader  log     no      no      log
+Auth/RoleDelete           log     leader  log     log     no      log
+Auth/RoleGrantPermission  log     leader  log     log     no      log
+Auth/RoleRevokePermission log     leader  log     log     no      log
 Lock/Lock                 log     leader  log     log     no      source
 Lock/Unlock               log     leader  log     log     no      source
 Election/Campaign         log     leader  log     log     no      source
@@ -76,7 +76,7 @@ Health/List               here    here    here    here    no      here
 Health/Watch              here    here    here    here    no      here
 V2/Read                   barrier leader  barrier barrier no      barrier
 V2/Read+s                 here    waits   here    waits   here    here
-V2/Write                  log     leader  log     no      no      log
+V2/Write                  log     leader  log     log     no      log
 V2/Watch                  here    no      here    waits   no      here
 V2/Statistics             here    waits   here    here    here    here
 Standby/Status            leader  leader  leader  here    no      leader
@@ -178,7 +178,7 @@ class Observer : TwoClusters {
     const uint64_t took_ns = rig.time.now() - began_ns;
     if (call) call->on_end({});
     if (is_proxied) return "leader";
-    for (const char* cause : {"for learner", "is behind", "has not been reached"}) {
+    for (const char* cause : {"for learner", "is behind"}) {
       if (has(response->error, cause)) return "no";
     }
     if (has_forwarded()) return "source";

@@ -274,7 +274,7 @@ TEST_F(ManyCalls, OfACrowdBringLargeMessagesInTurn) {
     for (; bytes != 0; bytes -= std::min(bytes, 16384u))
       client.send(frame(kData, 0, stream_of(0), std::string(std::min(bytes, 16384u), 'x')));
   };
-  for (int i = 0; i < 10; ++i) {
+  for (int i = 0; i < 18; ++i) {
     crowd.push_back(std::make_unique<RawServer>(raw_));
     crowd.back()->handler.hook = raw_.handler.hook;
     crowd.back()->send(calls);
@@ -286,8 +286,8 @@ TEST_F(ManyCalls, OfACrowdBringLargeMessagesInTurn) {
                                   [](const auto& client) { return client->connection->is_paused(); });
   ASSERT_NE(waits, crowd.end());
   RawServer& next = **waits;
-  for (int i = 0; i < 12; ++i) {
-    for (auto& client : crowd) client->connection->advance(kSecond / 4);
+  for (int i = 0; i < 22; ++i) {
+    for (auto& client : crowd) client->connection->advance(kSecond / 10);
   }
   crowd.front()->send("");  // a turn of its own
   ASSERT_NE(crowd.front()->answer(stream_of(0)), nullptr);

@@ -585,7 +585,7 @@ TEST(Tcp, ACrowdBringsLargeMessagesInTurn) {
   const auto send = [](Raw& client, uint32_t parts) {
     for (uint32_t i = 0; i < parts; ++i) client.put(kData, kMore, 1, std::string(kPart, 'x'));
   };
-  for (int i = 0; i < 10; ++i) {
+  for (int i = 0; i < 16; ++i) {
     crowd.push_back(std::make_unique<Raw>(first));
     crowd.back()->handler.hook = [](ServerSide& call) {
       answer_unary(call, [](const std::string& m) { return std::to_string(m.size()); });
@@ -599,8 +599,8 @@ TEST(Tcp, ACrowdBringsLargeMessagesInTurn) {
                                   [](const auto& client) { return client->connection->is_paused(); });
   ASSERT_NE(waits, crowd.end());
   Raw& next = **waits;
-  for (int i = 0; i < 12; ++i) {
-    for (auto& client : crowd) client->connection->advance(250'000'000);
+  for (int i = 0; i < 22; ++i) {
+    for (auto& client : crowd) client->connection->advance(100'000'000);
   }
   crowd.front()->collect();
   ASSERT_NE(crowd.front()->find(kFinish), nullptr);

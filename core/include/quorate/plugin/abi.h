@@ -15,7 +15,7 @@ namespace quorate::plugin {
 inline constexpr uint32_t kAbiMajor = 1;
 inline constexpr uint32_t kAbiMinor = 1;  // the SDK's; a plugin states the least it needs
 // An optional last argument of QUORATE_PLUGIN. The plugin takes options that are lists (options.h), and may
-// rely on ConfigFolder and CallerAuthorizer. Hosts before 0.3.0, which lack these, refuse to load it.
+// rely on ConfigFolder and CallerAuthorizer.
 inline constexpr uint32_t kNeedsAbi11 = 1;
 inline constexpr char kSymbol[] = "quorate_plugin_v1";
 inline constexpr char kSection[] = ".quorate.plugin";

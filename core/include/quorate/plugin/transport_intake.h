@@ -94,13 +94,13 @@ class Intake {
     friend class Intake;
     uint64_t bytes_ = 0;
     uint64_t ticket_ = 0;          // who came to hold more than a little later has a higher one
-    uint64_t heard_ = 0;           // bytes, in
-    uint32_t looks_ = 0;           // so many looks
-    uint64_t quick_until_ns_ = 0;  // so long its bytes keep it at the pace of a quick client
-    bool is_behind_ = false;       // that pace
     uint64_t began_ns_ = 0;        // when it got its ticket
     uint64_t sent_ = 0;            // bytes since then
-    uint32_t idle_looks_ = 0;      // in which it was read, and nothing came
+    uint64_t quick_until_ns_ = 0;  // so long its bytes keep it at the pace of a quick client
+    uint64_t heard_ = 0;           // bytes, in
+    uint32_t looks_ = 0;           // so many looks
+    uint16_t idle_looks_ = 0;      // in which it was read, and nothing came
+    bool is_behind_ = false;       // the pace of a quick client
     bool waits_ = false;
   };
 

@@ -1,7 +1,7 @@
 // One snapshot on its way to this member: chunks come from the leader, a few asked for at a time, and go into
 // a fresh directory; then the store is opened from there and compared with what the leader says of it.
 //
-//   preparing ─▶ fetching (ask, check, write) ─▶ opening ─▶ hashing ─▶ done
+//   preparing ─▶ fetching (ask, check, write) ─▶ opening ─▶ done
 //
 // Broken connections are waited out: the next chunk to ask for is all there is to remember. [loop]; what
 // blocks runs on helper lanes, one piece at a time.

@@ -44,8 +44,7 @@ void OwnCall::write(plugin::View<plugin::Buffer> message) noexcept {
 }
 
 api::RpcError OwnCall::too_large() {
-  return {api::GrpcCode::kUnavailable,
-          "etcdserver: the answer is too large to be passed on by another member; ask the leader"};
+  return {api::GrpcCode::kUnavailable, "etcdserver: the response is larger than the internal call allows"};
 }
 
 OnApplied OwnCall::take_on_applied(plugin::ServerWriter& writer) {
