@@ -210,6 +210,38 @@ TEST_P(FrozenCrowd, DoesNotTakeASlowSenderWithIt) {
 
 INSTANTIATE_TEST_SUITE_P(Intake, FrozenCrowd, testing::Values(Crowd{10, 2}, Crowd{36, 5}, Crowd{500, 90}));
 
+// Twenty clients keep sending messages, with a pause of a second in each. The frozen ones come first.
+TEST_F(IntakeTest, PausesAreHarmlessBesideOneFrozenClientAndAfterACrowd) {
+  for (const size_t frozen : {1, 5}) {
+    Intake intake;
+    std::vector<std::unique_ptr<Sender>> senders(frozen + 20);
+    std::vector<uint64_t> began(senders.size()), paused_until(senders.size());
+    const uint64_t start = now_;
+    int finished = 0;
+    for (; now_ < start + 60 * kSecond; now_ += kSecond / 100) {
+      for (size_t i = 0; i < senders.size(); ++i) {
+        auto& sender = senders[i];
+        const bool is_healthy = i >= frozen;
+        if (sender && is_healthy && sender->dropped != 0) {
+          ASSERT_TRUE(frozen > 1 && began[i] < start + 4 * kSecond) << frozen << " frozen";
+        }
+        if (!sender || (is_healthy && (sender->dropped != 0 || sender->has_finished()))) {
+          finished += sender && sender->has_finished();
+          sender = std::make_unique<Sender>(&intake);
+          sender->written = 1'000'000;
+          began[i] = now_;
+          paused_until[i] = 0;
+        }
+        if (paused_until[i] == 0 && sender->received == sender->written) paused_until[i] = now_ + kSecond;
+        if (is_healthy && paused_until[i] != 0 && now_ >= paused_until[i]) sender->written = sender->size;
+        sender->deliver(now_);
+      }
+      intake.look(now_);
+    }
+    EXPECT_GT(finished, 100);
+  }
+}
+
 TEST_F(IntakeTest, ASlowSenderIsNoStallHoweverManyWait) {
   fill();
   Client& slow = *clients_.back();

@@ -13,8 +13,8 @@
 // serves the clients that hold less than kShare, and those whose bytes come quickly.
 //
 // Only reading a client to the end of what it has sent shows that it is frozen, and memory allows that for a
-// few at a time. Their silences must not add up. So once one has stalled, a client whose message is as old as
-// that silence may be silent only as long as kBurst takes at the pace that it has had.
+// few at a time. Their silences must not add up. So once kCrowd have stalled together, a client whose message
+// had begun by then, and is as old as a silence, may be silent only as long as kBurst takes at its own pace.
 //
 // For transports to share among the sessions that they serve to clients.
 //
@@ -66,7 +66,8 @@ class Intake {
   static constexpr uint64_t kPause = 100'000'000;  // ns; how often those that wait should look()
   static constexpr uint32_t kSilentLooks = 20;
   static constexpr uint32_t kFewestSilentLooks = 3;  // more than TCP takes to resend a packet nearby
-  static constexpr uint64_t kBurst = 128u << 10;     // what a sender that limits its rate may send at once
+  static constexpr uint32_t kCrowd = 3;
+  static constexpr uint64_t kBurst = 128u << 10;  // what a sender that limits its rate may send at once
   // Bytes that are no silence: so many for each that waits, at least kLittle, and at most so many.
   static constexpr uint64_t kPaceForEach = 1u << 10, kMostPace = 96u << 10;
   // Complete requests count from this size on, and only while nothing but core is needed to be done with
@@ -139,11 +140,13 @@ class Intake {
   bool may_pass(const Client* client) const;
   void let_pass();
   bool has_stalled(Client* client, uint64_t pace) const;
+  void note_stall();
   void go_on();
   void let_last_overtake();
   void read(Client* client);
 
   static constexpr uint64_t kOthersTurn = 4;           // every so many
+  static constexpr uint64_t kInOrderTurn = 3;          // every so many
   static constexpr uint32_t kLongTurnLooks = 3;        // by then its socket's backlog has been read
   static constexpr uint64_t kLargestUsual = 3u << 19;  // the default limit for a request
 
@@ -154,12 +157,13 @@ class Intake {
   uint64_t passing_limit_ = 0;  // for all_, while a long turn holds the others up
   uint64_t turns_ = 1;
   uint64_t looked_ns_ = 0;
-  Client* turn_ = nullptr;   // is read on, whatever all hold
-  uint32_t turn_looks_ = 0;  // that it has lasted
-  bool is_slow_ = false;     // a turn was, and some have waited ever since
-  // Both last until nobody waits and half of the budget is free.
-  bool is_held_up_ = false;      // a turn was long
-  bool has_stalls_ = false;      // a client lost its message
+  Client* turn_ = nullptr;       // is read on, whatever all hold
+  uint32_t turn_looks_ = 0;      // that it has lasted
+  bool is_slow_ = false;         // a turn was, and some have waited ever since
+  bool is_held_up_ = false;      // a turn was long; until nobody waits and half of the budget is free
+  uint32_t stalls_ = 0;          // whole silences that have ended within one silence of each other
+  uint64_t stalled_ns_ = 0;      // when the last of them ended
+  uint64_t crowd_ns_ = 0;        // when they last were kCrowd or more
   Client* overtakes_ = nullptr;  // has the second turn, up to half of kAll
   uint64_t tickets_ = 0;
   uint64_t stalled_ticket_ = 0;  // of the last one that stalled in it
@@ -263,7 +267,7 @@ inline void Intake::count(Client* client, uint64_t bytes) {
 inline void Intake::go_on() {
   if (proven_.empty() && strange_.empty()) {
     is_slow_ = false;
-    if (all_ <= budget_ / 2) is_held_up_ = has_stalls_ = false;
+    if (all_ <= budget_ / 2) is_held_up_ = false;
     return;
   }
   uint64_t room = is_held_up_ ? 0 : budget_ - std::min(budget_, all_);  // then let_pass() gives it out
@@ -271,9 +275,13 @@ inline void Intake::go_on() {
     const bool others = proven_.empty() || (turns_ % kOthersTurn == 0 && !strange_.empty());
     std::deque<Client*>& queue = others ? strange_ : proven_;
     if (queue.empty()) return;
-    ++turns_;
-    Client* next = queue.front();
-    queue.pop_front();
+    // Those that may not pass hold the memory of those that may, and only a turn gets them through.
+    auto at = ++turns_ % kInOrderTurn == 0 || !is_held_up_
+                  ? queue.end()
+                  : std::ranges::find(queue, true, &Client::is_behind_);
+    if (at == queue.end()) at = queue.begin();
+    Client* const next = *at;
+    queue.erase(at);
     if (turn_ == nullptr) {
       turn_ = next;
       turn_looks_ = 0;
@@ -311,8 +319,13 @@ inline bool Intake::has_stalled(Client* client, uint64_t pace) const {
   const uint32_t idle = client->idle_looks_++;
   if (++client->looks_ > kSilentLooks) return true;
   const uint64_t age = (looked_ns_ - std::min(looked_ns_, client->began_ns_)) / kPause;
-  return has_stalls_ && age >= kSilentLooks && idle >= kFewestSilentLooks &&
+  return client->began_ns_ < crowd_ns_ && age >= kSilentLooks && idle >= kFewestSilentLooks &&
          idle * client->sent_ > age * kBurst;
+}
+
+inline void Intake::note_stall() {
+  if (looked_ns_ - std::exchange(stalled_ns_, looked_ns_) > kSilentLooks * kPause) stalls_ = 0;
+  if (++stalls_ >= kCrowd) crowd_ns_ = looked_ns_;
 }
 
 inline void Intake::look(uint64_t now_ns) {
@@ -323,17 +336,19 @@ inline void Intake::look(uint64_t now_ns) {
   if (++turn_looks_ > kLongTurnLooks) is_held_up_ = true;
   if (turn_looks_ > kSilentLooks) is_slow_ = true;
   const uint64_t pace = std::clamp(waiting * kPaceForEach, kLittle, kMostPace);
-  std::vector<Client*> silent;
+  std::vector<std::pair<Client*, bool>> silent;  // and whether for a whole silence
   for (Client* client : read_) {
     if (!has_stalled(client, pace)) continue;
+    silent.emplace_back(client, client->looks_ > kSilentLooks);
     client->looks_ = client->idle_looks_ = 0;
-    silent.push_back(client);
     if (client == turn_) turn_ = nullptr;
     if (client == overtakes_) stalled_ticket_ = std::exchange(overtakes_, nullptr)->ticket_;
   }
-  const uint64_t before = all_;
-  for (Client* client : silent) client->drop_unfinished();
-  if (all_ < before) has_stalls_ = true;
+  for (const auto& [client, is_whole] : silent) {
+    const uint64_t before = all_;
+    client->drop_unfinished();
+    if (is_whole && all_ < before) note_stall();
+  }
   go_on();
   let_pass();
 }
