@@ -281,7 +281,7 @@ class OpenPoints {
     std::puts("");
     for (const auto& [text, check] : warnings_)
       std::printf("warning     %s: %s\n", check.c_str(), text.c_str());
-    if (!in.only.empty()) unchecked("the checks that --only leaves out");
+    if (!in.only.empty()) unchecked("the checks that were not selected");
     if (!skipped_.empty()) unchecked("for the reasons above: " + skipped_);
     std::ranges::for_each(unchecked_, unchecked);
     std::ranges::for_each(in.suite.unchecked, unchecked);

@@ -259,7 +259,8 @@ function* checkAccess(label: string, metrics: Sample[]): Generator<Finding> {
   for (const { labels, value } of named(metrics, "quorate_auth_plugin_failing_seconds")) {
     if (value < PLUGIN_FAILING_SECONDS) continue;
     const age = formatCount(Math.floor(value));
-    const problem = `Calls to ${labels.plugin ?? ""} on ${label} have been failing for ${age} s.`;
+    const plugin = labels.plugin ?? "";
+    const problem = `Calls to ${plugin} on ${label} have had errors and no success for ${age} s.`;
     yield warning("plugin-fails", problem, "Check the service behind the plugin; the member's log has the error.");
   }
   if (total(metrics, "quorate_root_password_unused") > 0) {

@@ -478,6 +478,15 @@ class Python(Recipes, unittest.TestCase):
     def command(self, name):
         return ["/usr/bin/python3", self.folder / f"{name}.py"]
 
+    def test_a_lost_session_within_commit_once_only_ends_its_block(self):
+        (self.folder / "lost.py").write_text("""from common import commit_once, put, revoke, session
+with session() as (lease, _):
+    revoke(lease)
+    commit_once([], put("/lost/key", "value", lease))
+""")
+        self.start("lost").finish()
+        self.assertEqual(self.values("/lost/"), [])
+
 
 if __name__ == "__main__":
     unittest.main()

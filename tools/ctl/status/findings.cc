@@ -342,9 +342,9 @@ class Inspection {
     for (const auto& [plugin, seconds] : report.plugin_failing_s) {
       if (seconds >= kPluginFailingSeconds)
         warn("plugin-fails", member.id,
-             join({"Calls to ", printable(plugin), " on ", label, " have been failing for ",
+             join({"Calls to ", printable(plugin), " on ", label, " have had errors and no success for ",
                    to_string(seconds),
-                   " s, so its clients are refused. Check the service behind the plugin; the member's log "
+                   " s. Check the service behind the plugin; the member's log "
                    "has the error."},
                   ""));
     }
