@@ -344,8 +344,7 @@ class Inspection {
         warn("plugin-fails", member.id,
              join({"Calls to ", printable(plugin), " on ", label, " have had errors and no success for ",
                    to_string(seconds),
-                   " s. Check the service behind the plugin; the member's log "
-                   "has the error."},
+                   " s. Check the service behind the plugin; the member's log has the error."},
                   ""));
     }
     if (report.has_unused_root_password)

@@ -25,7 +25,7 @@ class LeaseCheckpointer {
     uint64_t interval_ns;  // 0: no checkpoints
     uint64_t started_ns;   // of this member
   };
-  explicit LeaseCheckpointer(Parts parts) : parts_(std::move(parts)) {}
+  explicit LeaseCheckpointer(const Parts& parts) : parts_(parts) {}
 
   // Begins a round of all leases. To be called after Lessor::lead().
   void on_leading();

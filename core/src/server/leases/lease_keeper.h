@@ -41,8 +41,8 @@ class LeaseKeeper {
     // Checks the caller of a renewal. It may complete before it returns.
     std::function<void(const AskCall&, ReadBarriers::Done)> authorize;
   };
-  LeaseKeeper(Parts parts, LeaseCheckpointer::Parts checkpoints)
-      : parts_(std::move(parts)), checkpointer_(std::move(checkpoints)) {}
+  LeaseKeeper(Parts parts, const LeaseCheckpointer::Parts& checkpoints)
+      : parts_(std::move(parts)), checkpointer_(checkpoints) {}
   LeaseKeeper(const LeaseKeeper&) = delete;
   LeaseKeeper& operator=(const LeaseKeeper&) = delete;
   ~LeaseKeeper() { stop(); }
