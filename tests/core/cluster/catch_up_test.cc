@@ -258,14 +258,17 @@ TEST_F(AbsenceTest, ASnapshotEndsTheWaitForAPhysicalCompaction) {
   call->half_close();
   rig.time.run_for(6 * kSecond);
   ASSERT_EQ(server(learner).state().store().compacted(), 121);
-  rig.member(learner).machine->pause();
+  for (size_t i = 0; i < rig.size(); ++i) {
+    rig.net.block(rig.member(i).name, rig.member(learner).name);
+    rig.net.block(rig.member(learner).name, rig.member(i).name);
+  }
   rig.time.run_for(5 * kSecond);
   for (int i = 0; i < 30 && !logged("stopped keeping the log"); ++i) {
     write(20);
     rig.time.run_for(kSecond / 4);
   }
   ASSERT_FALSE(call->ended) << call->text;
-  rig.member(learner).machine->resume();
+  rig.net.unblock_all();
   ASSERT_TRUE(runs_until([&] { return snapshots() == 1; })) << rig.logs();
   ASSERT_TRUE(runs_until([&] { return call->ended; }));
   EXPECT_EQ(call->code, api::GrpcCode::kUnavailable);

@@ -231,18 +231,27 @@ TEST(Http1, StalledBodiesShareOneBudgetAndYieldToOthers) {
   HttpRig rig;
   std::vector<FakeConnection*> stalled;
   const std::string piece(4096, 'x');
-  for (int i = 0; i < 40; ++i) {
+  std::vector<int> pieces_left(40, 250);
+  const auto send_more = [&](size_t i) {
+    rig.client = stalled[i];
+    for (; pieces_left[i] > 0 && !rig.client->is_paused(); --pieces_left[i]) rig.send(piece);
+  };
+  for (size_t i = 0; i < pieces_left.size(); ++i) {
     stalled.push_back(rig.reconnect());
     rig.send(post_head("/echo", "Content-Length: 2000000\r\n"));
-    for (int k = 0; k < 250 && !rig.client->is_paused(); ++k) rig.send(piece);
+    send_more(i);
   }
   int64_t held = 0;
   for (FakeConnection* connection : stalled) held += connection->charged();
   EXPECT_LT(held, 8 * kMiB);
   rig.reconnect();
   EXPECT_EQ(body_of(rig.send(post("/echo", "small"))), "POST small");
-  for (int i = 0; i < 30; ++i)
-    for (FakeConnection* connection : stalled) connection->advance(kSecond / 10);
+  for (int look = 0; look < 30; ++look) {
+    for (size_t i = 0; i < stalled.size(); ++i) {
+      stalled[i]->advance(kSecond / 10);
+      send_more(i);
+    }
+  }
   rig.client = stalled[0];
   EXPECT_EQ(status_of(rig.receive()), "503");
   EXPECT_FALSE(stalled.back()->is_paused());
