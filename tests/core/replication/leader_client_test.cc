@@ -11,6 +11,17 @@ class LeaderClientTest : public ComponentTest {
   }
 };
 
+TEST(AskCall, NumbersTheChangesOfMembersAsEveryReleaseDoes) {
+  const auto bytes_of = [](MemberChange change) {
+    const plugin::Buffer bytes = encode(AskCall{Question::kChangeMembers, static_cast<uint64_t>(change), "r"});
+    return std::string(bytes.chars(), bytes.size());
+  };
+  EXPECT_EQ(bytes_of(MemberChange::kAdd), "\x08\x03\x10\x0c\x1a\x01r");
+  EXPECT_EQ(bytes_of(MemberChange::kRemove), "\x08\x03\x10\x0d\x1a\x01r");
+  EXPECT_EQ(bytes_of(MemberChange::kUpdate), "\x08\x03\x10\x0e\x1a\x01r");
+  EXPECT_EQ(bytes_of(MemberChange::kPromote), "\x08\x03\x10\x10\x1a\x01r");
+}
+
 TEST_F(LeaderClientTest, ARequestThatMayHaveHadAnEffectIsNotRepeated) {
   follow();
   ask(Question::kChangeMembers, false);

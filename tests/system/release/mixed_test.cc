@@ -6,6 +6,7 @@
 #include <array>
 #include <csignal>
 #include <future>
+#include <map>
 #include <set>
 
 #include "support/cluster/cluster.h"
@@ -179,6 +180,36 @@ class MixedUpgrade : public testing::Test {
     watched_revision_ = current;
   }
 
+  // The learner never starts, so only a promotion fails as it does.
+  void change_members_through(size_t i) {
+    std::string result;
+    const auto ask = [&](const std::string& method, const std::string& request) {
+      wait_until(Millis(30'000), [&] {
+        result = try_as("", cluster_[i], method, request);
+        return result.find("unhealthy cluster") == std::string::npos;
+      });
+      return result;
+    };
+    const auto learners = [&] {
+      api::MemberListRequest request;
+      request.set_linearizable(true);
+      std::map<std::string, std::string> ids;  // by URL
+      const auto list = call<api::MemberListResponse>(cluster_[i], "MemberList", request);
+      for (const api::Member& member : list.members()) {
+        if (member.islearner()) ids[member.peerurls(0)] = "ID: " + std::to_string(member.id());
+      }
+      return ids;
+    };
+    const std::string first = "unix://absent:1", second = "unix://absent:2";
+    ASSERT_EQ(ask("MemberAdd", "isLearner: true peerURLs: '" + first + "'"), "ok");
+    const std::string id = learners()[first];
+    ASSERT_EQ(ask("MemberUpdate", id + " peerURLs: '" + second + "'"), "ok");
+    EXPECT_EQ(learners()[second], id);
+    EXPECT_NE(ask("MemberPromote", id).find("in sync with leader"), std::string::npos) << result;
+    ASSERT_EQ(ask("MemberRemove", id), "ok");
+    EXPECT_TRUE(learners().empty());
+  }
+
   const std::string old_binary_ = env_or("QUORATE_OLD_BUILD", "") + "/bin/quorate";
   ServerKind kind_{"quorate", old_binary_, true};
   // A pause must cause no election.
@@ -210,6 +241,14 @@ TEST_F(MixedUpgrade, KeepsLocksElectionsLeasesAndWatches) {
       check_watches();
       ASSERT_FALSE(HasFailure()) << cluster_.log();
     }
+  }
+}
+
+TEST_F(MixedUpgrade, EachVersionMakesTheChangesOfMembersThatTheOtherAsksFor) {
+  ASSERT_NO_FATAL_FAILURE(restart(0, true));
+  for (const size_t leader : {0, 1}) {
+    ASSERT_EQ(cluster_.move_leader(leader), "") << cluster_.log();
+    ASSERT_NO_FATAL_FAILURE(change_members_through(1 - leader));
   }
 }
 

@@ -27,7 +27,7 @@ bool decode(const plugin::Buffer& from, ProposeCall* out);
 enum class Question : uint32_t {
   kRenewLease = 1,     // varint: the lease's id; the answer's number: the granted time in seconds, 0: unknown
   kLeaseTime = 2,      // the same; the remaining seconds, or -1
-  kChangeMembers = 3,  // the method's number and the client's request; the answer's number: the member's id
+  kChangeMembers = 3,  // a MemberChange and the client's request; the answer's number: the member's id
   // The id of a member that lost its state and wants a snapshot. The bytes: behind which index its log goes
   // on, in decimal; or kRelearns (log_repair.h) and where its new log ends: it has lost that, too.
   kSnapshot = 4,
@@ -35,6 +35,9 @@ enum class Question : uint32_t {
   kLogEnd = 5,
   kPass = 6,  // an index: the leader makes its log longer than that, or some way towards it
 };
+// The number of a kChangeMembers request. Members of all releases must agree on these.
+enum class MemberChange : uint64_t { kAdd = 12, kRemove = 13, kUpdate = 14, kPromote = 16 };
+
 struct AskCall {
   Question question = Question::kRenewLease;
   uint64_t number = 0;

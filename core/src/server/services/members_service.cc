@@ -186,10 +186,21 @@ std::optional<api::RpcError> decode_and_judge(ServiceContext& context, std::stri
   return std::nullopt;
 }
 
+struct ChangeMethod {
+  MemberChange change;
+  MethodId method;
+};
+constexpr ChangeMethod kChangeMethods[] = {{MemberChange::kAdd, MethodId::kClusterMemberAdd},
+                                           {MemberChange::kRemove, MethodId::kClusterMemberRemove},
+                                           {MemberChange::kUpdate, MethodId::kClusterMemberUpdate},
+                                           {MemberChange::kPromote, MethodId::kClusterMemberPromote}};
+
+MemberChange change_of(const AskCall& call) { return static_cast<MemberChange>(call.number); }
+
 std::optional<api::RpcError> judge(ServiceContext& context, const AskCall& call, Change* out) {
   if (auto error = context.admin().directory_error()) return error;
-  switch (static_cast<MethodId>(call.number)) {
-    case MethodId::kClusterMemberAdd:
+  switch (change_of(call)) {
+    case MemberChange::kAdd:
       if (auto error = decode_and_judge<api::MemberAddRequest>(context, call.bytes, judge_add, out))
         return error;
       if (out->info.is_learner || !context.options().strict_reconfig ||
@@ -198,15 +209,14 @@ std::optional<api::RpcError> judge(ServiceContext& context, const AskCall& call,
       return api::RpcError{api::GrpcCode::kFailedPrecondition,
                            "etcdserver: the only voter's data is damaged, so a new voter could not catch up, "
                            "and the quorum would be lost; restore from a backup"};
-    case MethodId::kClusterMemberRemove:
+    case MemberChange::kRemove:
       return decode_and_judge<api::MemberRemoveRequest>(context, call.bytes, judge_remove, out);
-    case MethodId::kClusterMemberUpdate:
+    case MemberChange::kUpdate:
       return decode_and_judge<api::MemberUpdateRequest>(context, call.bytes, judge_update, out);
-    case MethodId::kClusterMemberPromote:
+    case MemberChange::kPromote:
       return decode_and_judge<api::MemberPromoteRequest>(context, call.bytes, judge_promote, out);
-    default:
-      return api::RpcError{api::GrpcCode::kInvalidArgument, "no change of members"};
   }
+  return api::RpcError{api::GrpcCode::kInvalidArgument, "no change of members"};
 }
 
 // What the client is told: the change has been applied here.
@@ -250,8 +260,7 @@ void member_list(ServiceContext& context, plugin::Ref<UnaryCall> call) {
 // Without a leader nobody decides. But why the cluster is not fit for a change any member can tell, as in
 // etcd.
 std::optional<api::RpcError> unfit(ServiceContext& context, const AskCall& ask) {
-  const auto method = static_cast<MethodId>(ask.number);
-  if (context.admin().leader() || method == MethodId::kClusterMemberPromote) return std::nullopt;
+  if (context.admin().leader() || change_of(ask) == MemberChange::kPromote) return std::nullopt;
   Change ignored;
   const std::optional<api::RpcError> error = judge(context, ask, &ignored);
   for (Error known : {Error::kUnhealthy, Error::kMemberNotEnoughStarted, Error::kMemberBadURLs}) {
@@ -261,7 +270,9 @@ std::optional<api::RpcError> unfit(ServiceContext& context, const AskCall& ask) 
 }
 
 static void ask_for_change(ServiceContext& context, const plugin::Ref<UnaryCall>& call) {
-  AskCall ask{Question::kChangeMembers, static_cast<uint64_t>(call->method().id),
+  const auto* row = std::ranges::find(kChangeMethods, call->method_id(), &ChangeMethod::method);
+  QUORATE_ASSERT(row != std::end(kChangeMethods), "each change of members has a number");
+  AskCall ask{Question::kChangeMembers, static_cast<uint64_t>(row->change),
               std::string(call->message().chars(), call->message().size())};
   if (auto error = unfit(context, ask)) return call->finish(*error);
   context.requests().ask_leader(*call, std::move(ask), false, [&context, call](const LeaderAnswer& answer) {
@@ -332,9 +343,8 @@ void propose_change(ServiceContext& context, const AskCall& call,
 void decide_change(ServiceContext& context, const AskCall& call,
                    UniqueFunction<void(const LeaderAnswer&)> done) {
   // A number that is no change of members is refused later.
-  const bool is_method = call.number < api::kMethodCount &&
-                         api::method(static_cast<MethodId>(call.number)).service() == "etcdserverpb.Cluster";
-  const MethodId method = is_method ? static_cast<MethodId>(call.number) : MethodId::kClusterMemberRemove;
+  const auto* row = std::ranges::find(kChangeMethods, change_of(call), &ChangeMethod::change);
+  const MethodId method = row != std::end(kChangeMethods) ? row->method : MethodId::kClusterMemberRemove;
   auto check = [&context, call, method,
                 done = std::move(done)](const std::optional<api::RpcError>& failed) mutable {
     if (failed) return done({LeaderAnswer::Kind::kFailed, *failed, 0, {}});
