@@ -7,6 +7,8 @@ file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*.cc
 add_library(quorate_core STATIC ${sources})
 target_include_directories(quorate_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/include ${CMAKE_CURRENT_SOURCE_DIR}/src)
 target_compile_definitions(quorate_core PRIVATE QUORATE_VERSION="${PROJECT_VERSION}")
+# A switch without a default must name each value, so that the compiler asks about a new method or kind of entry.
+target_compile_options(quorate_core PRIVATE -Werror=switch)
 target_link_libraries(quorate_core PUBLIC quorate_sdk Threads::Threads)
 if(QUORATE_PCH)
   target_precompile_headers(quorate_core PRIVATE ${QUORATE_PCH_HEADERS})

@@ -2,7 +2,7 @@
 
 #include <array>
 
-#include "api/methods.h"
+#include "api/method.h"
 #include "base/assert.h"
 
 namespace quorate::api {
@@ -136,7 +136,7 @@ RpcError unknown_method(std::string_view path) {
   if (path.empty() || path.front() != '/' || slash == 0 || slash == std::string_view::npos)
     return unimplemented("malformed method name: \"" + std::string(path) + "\"");
   std::string service(path.substr(1, slash - 1));
-  for (const Method& m : methods())
+  for (const Method& m : etcd_methods())
     if (m.service() == service)
       return unimplemented("unknown method " + std::string(path.substr(slash + 1)) + " for service " +
                            service);

@@ -38,8 +38,6 @@ void add(const api::TxnRequest& txn, Access* out) {
     out->keys.push_back({compare.key, compare.range_end, false});
   for (const auto* branch : {&txn.success, &txn.failure}) {
     for (const api::RequestOp& op : *branch) {
-#pragma GCC diagnostic push
-#pragma GCC diagnostic error "-Wswitch"
       switch (op.request_case) {
         case api::RequestOp::RequestCase::kRequestRange:
           add(*op.request_range, out);
@@ -56,7 +54,6 @@ void add(const api::TxnRequest& txn, Access* out) {
         case api::RequestOp::RequestCase::kNone:
           break;
       }
-#pragma GCC diagnostic pop
     }
   }
 }
@@ -147,7 +144,7 @@ wire::DecodeError by_v2(std::string_view bytes, wire::Arena& arena, Access* out)
 }
 
 struct Policy {
-  Id method;
+  Id id;
   Level level;
   // Null: the request's contents do not matter.
   wire::DecodeError (*expand)(std::string_view, wire::Arena&, Access*) = nullptr;
@@ -217,14 +214,7 @@ constexpr Policy kPolicies[] = {
     {Id::kInspectMember, Level::kUser, by<api::MemberRequest>},
     {Id::kInspectLoad, Level::kRoot, reads_all_keys},
 };
-
-constexpr bool lists_every_method() {
-  for (size_t i = 0; i < std::size(kPolicies); ++i) {
-    if (static_cast<size_t>(kPolicies[i].method) != i) return false;
-  }
-  return std::size(kPolicies) == api::kMethodCount + api::kV2MethodCount + api::kOwnMethodCount;
-}
-static_assert(lists_every_method(), "every method needs a policy, in the order of MethodId");
+static_assert(api::lists_every_method(kPolicies), "every method needs a policy, in the order of MethodId");
 
 bool covers_lease(const KeySetUnion& granted, const lease::Lessor& lessor, int64_t id) {
   const lease::Lessor::Keys* keys = lessor.keys(id);

@@ -8,7 +8,7 @@
 #include <optional>
 #include <string_view>
 
-#include "api/methods.h"
+#include "api/method.h"
 #include "auth/auth_store.h"
 #include "auth/identity.h"
 #include "lease/lessor.h"

@@ -6,7 +6,7 @@
 #include <optional>
 
 #include "api/errors.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "gateway/json_queue.h"
 #include "gateway/json_syntax.h"
 #include "gateway/json_transcoder.h"

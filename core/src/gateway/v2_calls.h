@@ -11,7 +11,7 @@
 #include <string>
 
 #include "api/errors.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "gateway/exchange.h"
 #include "quorate/node.h"
 

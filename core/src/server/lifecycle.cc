@@ -210,12 +210,8 @@ void Server::end_calls(uint64_t deadline_ns) {
       !replication_.member_health->is_out_of_space())
     replication_.vote_guard->persist();
   // Streams, locks and elections end now; other calls get their response.
-  context_.calls().finish_if(
-      [](const Call& call) {
-        return call.method().kind != api::MethodKind::kUnary || call.method().work == api::Work::kComposite ||
-               api::is_standby(call.method().id);
-      },
-      api::rpc_error(api::Error::kStopped));
+  context_.calls().finish_if([](const Call& call) { return call.method().at_stop == api::AtStop::kEnds; },
+                             api::rpc_error(api::Error::kStopped));
   drain_timer_ = env_.runtime.executor->at(deadline_ns, [this] {
     while (!context_.calls().empty())
       context_.calls().finish_if([](const Call&) { return true; }, api::rpc_error(api::Error::kStopped));

@@ -279,7 +279,7 @@ void StateRepair::announce_health(Index index) {
          {{"index", index}});
   calls_.for_each_stream([](StreamCall& call) { call.on_health(); });
   if (health == StateHealth::kGood) return;
-  calls_.finish_if([](const Call& call) { return !served_with_invalid_state(call.method().id); },
+  calls_.finish_if([](const Call& call) { return call.method().worst_state < api::WorstState::kInvalid; },
                    member_is_repairing());
 }
 

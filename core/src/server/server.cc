@@ -184,10 +184,7 @@ void Server::end_stalled_calls() {
   const DiskHealth& health = replication_.member_health->disks();
   if (!replication_.member_health->must_end_calls()) return;
   context_.calls().for_each([&](Call& call) {
-    const api::MethodId id = call.method().id;
-    if (id == api::MethodId::kLeaseKeepAlive || id == api::MethodId::kHealthWatch ||
-        id == api::MethodId::kMaintenanceDefragment)
-      return;
+    if (call.method().at_stall == api::AtStall::kSurvives) return;
     if (call.stage() == Call::Stage::kProxied || call.stage() == Call::Stage::kApplied) return;
     if (call.method().kind != api::MethodKind::kUnary) return call.finish(member_is_behind());
     // A younger one may be about to be proxied. The outcome of a write stays unknown.

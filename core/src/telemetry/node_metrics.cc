@@ -15,7 +15,7 @@ constexpr std::array<std::string_view, RpcMetrics::kCodes> kCodeNames = {
 // Calls visit(counts, method, service, type), the last three as labels.
 template <typename Visit>
 void for_each_method(const RpcMetrics& rpc, Visit visit) {
-  for (const api::Method& method : api::methods()) {
+  for (const api::Method& method : api::etcd_methods()) {
     const std::string_view type = method.kind == MethodKind::kUnary  ? "unary"
                                   : method.kind == MethodKind::kBidi ? "bidi_stream"
                                                                      : "server_stream";
@@ -46,16 +46,6 @@ void write_grpc(const RpcMetrics& rpc, MetricsWriter* out) {
   });
 }
 
-// The label `type` of etcd_server_request_duration_seconds; empty: the method has no such series.
-std::string request_type(const api::Method& method) {
-  if (method.id == MethodId::kKVCompact) return "Compaction";
-  if (method.work != api::Work::kReplicated && method.id != MethodId::kKVRange &&
-      method.id != MethodId::kKVTxn)
-    return {};
-  const bool needs_prefix = method.service() == "etcdserverpb.Auth" && !method.name().starts_with("Auth");
-  return std::string(needs_prefix ? "Auth" : "").append(method.name());
-}
-
 }  // namespace
 
 void RpcMetrics::on_start(const api::Method& method, std::string_view api_version) {
@@ -83,7 +73,7 @@ void RpcMetrics::on_unary(const api::Method& method, bool ok, uint64_t took_ns) 
 
 void RpcMetrics::on_refused(std::string_view path, const api::RpcError& error) {
   const api::Method* method = api::find_method(path);
-  if (method == nullptr) return;
+  if (method == nullptr || method->family != api::Family::kEtcd) return;
   ++of(method->id).started;
   on_end(*method, error);
 }
@@ -106,8 +96,8 @@ void RpcMetrics::write(MetricsWriter* out) const {
        {std::pair{"watch", MethodId::kWatch}, {"lease-keepalive", MethodId::kLeaseKeepAlive}})
     out->counter("etcd_network_server_stream_failures_total", "Streams that ended with their connection.",
                  of(id).broken, {{"API", name}, {"Type", "receive"}});
-  for (const api::Method& method : api::methods()) {
-    const std::string type = request_type(method);
+  for (const api::Method& method : api::etcd_methods()) {
+    const std::string_view type = method.duration_label;
     if (type.empty()) continue;
     of(method.id).duration.for_each([&](const Histogram& histogram, Label success) {
       out->histogram("etcd_server_request_duration_seconds", "Time from a request's arrival to its response.",

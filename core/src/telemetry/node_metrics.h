@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "api/errors.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "telemetry/metrics.h"
 
 namespace quorate::telemetry {

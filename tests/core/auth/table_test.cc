@@ -202,7 +202,7 @@ class Table : public AuthTest, public testing::WithParamInterface<Door> {
 };
 
 TEST_P(Table, EveryMethodAgainstEveryCaller) {
-  for (const api::Method& method : api::methods()) {
+  for (const api::Method& method : api::etcd_methods()) {
     check(method, {"anonymous", {Needs::kNothing}, "", kAnonymous});
     check(method, {"a wrong token", {Needs::kNothing}, "aaaaaaaaaaaaaaaaaaaaaaaa.1", kBadToken});
     for (const Who& who : users) check(method, who);

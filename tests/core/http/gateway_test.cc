@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "api/messages.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "support/http/rig.h"
 #include "wire/codec.h"
 #include "wire/json.h"
@@ -170,7 +170,7 @@ TEST(Gateway, AStreamTakesOnlyObjects) {
 TEST(Gateway, EveryRouteReachesItsMethod) {
   HttpRig rig;
   rig.server.hook = [](ServerSide& call) { finish(call.writer.get(), 5, call.method); };
-  for (const api::Method& method : api::methods()) {
+  for (const api::Method& method : api::etcd_methods()) {
     for (const std::string_view path : method.gateway) {
       if (path.empty()) continue;
       EXPECT_TRUE(has(rig.send(post(std::string(path), "{}")), method.path)) << path;

@@ -1,7 +1,7 @@
 // Calls that stay open must not use up their connection's limit of calls: the next one would wait for ever.
 #include <gtest/gtest.h>
 
-#include "api/methods.h"
+#include "api/method.h"
 #include "support/fake_connection.h"
 #include "support/node_rig.h"
 

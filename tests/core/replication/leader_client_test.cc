@@ -13,7 +13,8 @@ class LeaderClientTest : public ComponentTest {
 
 TEST(AskCall, NumbersTheChangesOfMembersAsEveryReleaseDoes) {
   const auto bytes_of = [](MemberChange change) {
-    const plugin::Buffer bytes = encode(AskCall{Question::kChangeMembers, static_cast<uint64_t>(change), "r"});
+    const plugin::Buffer bytes =
+        encode(AskCall{Question::kChangeMembers, static_cast<uint64_t>(change), "r"});
     return std::string(bytes.chars(), bytes.size());
   };
   EXPECT_EQ(bytes_of(MemberChange::kAdd), "\x08\x03\x10\x0c\x1a\x01r");

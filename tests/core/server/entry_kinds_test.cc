@@ -20,6 +20,10 @@ TEST(EntryKinds, DecideAsTheReleasesDo) {
     EXPECT_EQ(row.on_standby == OnStandby::kRetry, number <= 6 || number == 16);
     EXPECT_EQ(row.on_standby == OnStandby::kRefuseAuth, number == 11);
     EXPECT_EQ(row.on_standby == OnStandby::kRefuseV2, number == 13);
+    const EntryKindInfo::Checked where = authorization_of(row.kind).where;
+    EXPECT_EQ(where == EntryKindInfo::Checked::kAtApply,
+              number <= 3 || number == 6 || number == 11 || number == 13);
+    EXPECT_EQ(where == EntryKindInfo::Checked::kAtLeader, number == 4 || number == 5 || number == 7);
   }
 }
 

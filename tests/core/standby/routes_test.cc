@@ -273,7 +273,7 @@ TEST(Routes, OfEveryMethodAreThoseOfTheTable) {
   const std::set may_be_serializable = {MethodId::kKVRange, MethodId::kKVRangeStream, MethodId::kKVTxn,
                                         MethodId::kClusterMemberList, MethodId::kV2Read};
   std::string table = "\n";
-  for (size_t i = 0; i < api::kMethodCount + api::kV2MethodCount + api::kOwnMethodCount; ++i) {
+  for (size_t i = 0; i < api::kMethodCount; ++i) {
     const api::Method& method = api::method(static_cast<MethodId>(i));
     table += row_of(method, false) + "\n";
     if (may_be_serializable.contains(method.id)) table += row_of(method, true) + "\n";

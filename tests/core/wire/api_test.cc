@@ -8,7 +8,7 @@
 
 #include "api/errors.h"
 #include "api/ids.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "api/ranges.h"
 #include "core/wire/random_message.h"
 
@@ -21,7 +21,7 @@ TEST(Methods, AreThoseOfTheProtos) {
   wire::new_protobuf(*method(MethodId::kKVPut).request);
   const auto* pool = google::protobuf::DescriptorPool::generated_pool();
   std::map<std::string, int> declared;
-  for (const Method& m : methods()) {
+  for (const Method& m : etcd_methods()) {
     SCOPED_TRACE(m.path);
     const auto* d = pool->FindMethodByName(std::string(m.service()) + "." + std::string(m.name()));
     ASSERT_NE(d, nullptr);
@@ -35,13 +35,13 @@ TEST(Methods, AreThoseOfTheProtos) {
   }
   int total = 0;
   for (auto& [service, count] : declared) total += count;
-  EXPECT_EQ(static_cast<size_t>(total), kMethodCount) << "an rpc of a served service is missing";
+  EXPECT_EQ(static_cast<size_t>(total), etcd_methods().size()) << "an rpc of a served service is missing";
   EXPECT_EQ(declared.size(), 9u);
 }
 
 TEST(Methods, GatewayPaths) {
   std::set<std::string_view> paths;
-  for (const Method& m : methods())
+  for (const Method& m : etcd_methods())
     for (std::string_view path : m.gateway)
       if (!path.empty()) {
         EXPECT_EQ(find_gateway(path), &m) << path;
@@ -56,7 +56,7 @@ TEST(Methods, GatewayPaths) {
 }
 
 TEST(Methods, OnALearner) {
-  for (const Method& m : methods()) {
+  for (const Method& m : etcd_methods()) {
     OnLearner expected = m.id == MethodId::kKVRange ? OnLearner::kIfSerializable
                          : m.id == MethodId::kMaintenanceStatus || m.id == MethodId::kMaintenanceSnapshot
                              ? OnLearner::kYes

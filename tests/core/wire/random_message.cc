@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "api/messages.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "auth.pb.h"
 #include "health.pb.h"
 #include "kv.pb.h"
@@ -35,7 +35,7 @@ void collect(const MessageTable* table, std::map<std::string_view, const Message
 const std::vector<const MessageTable*>& all_tables() {
   static const auto* tables = [] {
     std::map<std::string_view, const MessageTable*> all;
-    for (const api::Method& m : api::methods()) collect(m.request, &all), collect(m.response, &all);
+    for (const api::Method& m : api::etcd_methods()) collect(m.request, &all), collect(m.response, &all);
     for (const MessageTable* t :
          {&api::User::kTable, &api::Role::kTable, &api::LeaseCheckpointRequest::kTable,
           &api::LeaseCheckpointResponse::kTable, &api::DowngradeVersionTestRequest::kTable})

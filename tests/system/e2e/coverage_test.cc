@@ -12,7 +12,7 @@
 #include <set>
 
 #include "api/errors.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "support/e2e/ctl_script.h"
 #include "support/e2e/scripts.h"
 #include "support/process_server/api_client.h"
@@ -126,7 +126,7 @@ const Touched& touched() {
 
 TEST(Coverage, EveryMethodIsCalled) {
   Names surface, called;
-  for (const api::Method& method : api::methods()) {
+  for (const api::Method& method : api::etcd_methods()) {
     std::string path(method.path.substr(1));
     replace_all(&path, "/", ".");
     surface.insert(path);

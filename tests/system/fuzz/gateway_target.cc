@@ -61,7 +61,7 @@ void run(std::string_view input) {
   Choices choices(input);
   const uint8_t choice = choices.byte();
   const size_t piece = 1 + choices.byte();
-  const api::Method& method = api::methods()[choice % api::kMethodCount];
+  const api::Method& method = api::etcd_methods()[choice % api::etcd_methods().size()];
   if (choice >= 128) return as_response(*method.response, choices.rest(), piece);
   if (!method.gateway[0].empty()) as_request(method, choices.rest(), piece);
 }

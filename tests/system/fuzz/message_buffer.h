@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "api/methods.h"
+#include "api/method.h"
 #include "wire/codec.h"
 #include "wire/json.h"
 #include "wire/text.h"
@@ -48,7 +48,7 @@ inline constexpr size_t kDecodeArenaBytes = size_t{16} << 20;
 
 // Which message an input is about is its first byte.
 inline const wire::MessageTable& table_of(uint8_t choice) {
-  const api::Method& method = api::methods()[choice % api::kMethodCount];
+  const api::Method& method = api::etcd_methods()[choice % api::etcd_methods().size()];
   return choice < 128 ? *method.request : *method.response;
 }
 
@@ -85,8 +85,9 @@ inline std::vector<std::string> json_seeds() {
   std::vector<std::string> out;
   for (const Seed& s : kSeeds) {
     // The lower half chooses requests, the upper one responses.
-    size_t choice = static_cast<size_t>(s.method);
-    while (s.response && choice < 128) choice += api::kMethodCount;
+    size_t choice = 0;
+    while (api::etcd_methods()[choice].get().id != s.method) ++choice;
+    while (s.response && choice < 128) choice += api::etcd_methods().size();
     out.push_back(std::string(1, static_cast<char>(choice)) + s.json);
   }
   return out;

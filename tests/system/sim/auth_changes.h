@@ -6,7 +6,7 @@
 #include <string>
 
 #include "api/messages.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "support/cluster_rig.h"
 
 namespace quorate::sim {

@@ -14,7 +14,7 @@
 #include <memory>
 #include <string>
 
-#include "api/methods.h"
+#include "api/method.h"
 #include "revocation.h"
 #include "support/cluster_rig.h"
 #include "support/sim/sites.h"

@@ -3,7 +3,7 @@
 #include <google/protobuf/util/json_util.h>
 
 #include "api/errors.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "client/internal/reason.h"
 
 namespace quorate::ctl::console {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "api/methods.h"
+#include "api/method.h"
 #include "telemetry/log.h"
 #include "wire/codec.h"
 

@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "api/errors.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "quorate/options.h"
 #include "quorate/runtime.h"
 

@@ -132,19 +132,56 @@ void as_v2(std::string_view bytes, Record* out) {
   if (v2::Request request; v2::decode(bytes, &request)) out->add({"action", v2::name_of(request.action)});
 }
 
-constexpr std::pair<Id, void (*)(std::string_view, Record*)> kDescriptions[] = {
+void no_details(std::string_view, Record*) {}
+
+struct Audited {
+  Id id;
+  void (&add_details)(std::string_view request, Record* out);
+};
+
+constexpr Audited kAudited[] = {
+    {Id::kKVRange, no_details},
+    {Id::kKVRangeStream, no_details},
+    {Id::kKVPut, no_details},
+    {Id::kKVDeleteRange, no_details},
+    {Id::kKVTxn, no_details},
     {Id::kKVCompact, as<api::CompactionRequest>},
+    {Id::kWatch, no_details},
     {Id::kLeaseGrant, as<api::LeaseGrantRequest>},
+    {Id::kLeaseRevoke, no_details},
+    {Id::kLeaseKeepAlive, no_details},
     {Id::kLeaseTimeToLive, as<api::LeaseTimeToLiveRequest>},
+    {Id::kLeaseLeases, no_details},
     {Id::kClusterMemberAdd, as<api::MemberAddRequest>},
     {Id::kClusterMemberRemove, as<api::MemberRemoveRequest>},
     {Id::kClusterMemberUpdate, as<api::MemberUpdateRequest>},
+    {Id::kClusterMemberList, no_details},
     {Id::kClusterMemberPromote, as<api::MemberPromoteRequest>},
     {Id::kMaintenanceAlarm, as<api::AlarmRequest>},
+    {Id::kMaintenanceStatus, no_details},
+    {Id::kMaintenanceDefragment, no_details},
+    {Id::kMaintenanceHash, no_details},
     {Id::kMaintenanceHashKV, as<api::HashKVRequest>},
+    {Id::kMaintenanceSnapshot, no_details},
     {Id::kMaintenanceMoveLeader, as<api::MoveLeaderRequest>},
     {Id::kMaintenanceDowngrade, as<api::DowngradeRequest>},
+    {Id::kAuthEnable, no_details},
+    {Id::kAuthDisable, no_details},
+    {Id::kAuthStatus, no_details},
+    {Id::kAuthenticate, no_details},
     {Id::kAuthUserAdd, as<api::AuthUserAddRequest>},
+    {Id::kAuthUserGet, no_details},
+    {Id::kAuthUserList, no_details},
+    {Id::kAuthUserDelete, no_details},
+    {Id::kAuthUserChangePassword, no_details},
+    {Id::kAuthUserGrantRole, no_details},
+    {Id::kAuthUserRevokeRole, no_details},
+    {Id::kAuthRoleAdd, no_details},
+    {Id::kAuthRoleGet, no_details},
+    {Id::kAuthRoleList, no_details},
+    {Id::kAuthRoleDelete, no_details},
+    {Id::kAuthRoleGrantPermission, no_details},
+    {Id::kAuthRoleRevokePermission, no_details},
     {Id::kLock, as<api::LockRequest>},
     {Id::kLockUnlock, as<api::UnlockRequest>},
     {Id::kElectionCampaign, as<api::CampaignRequest>},
@@ -152,8 +189,22 @@ constexpr std::pair<Id, void (*)(std::string_view, Record*)> kDescriptions[] = {
     {Id::kElectionLeader, as<api::LeaderRequest>},
     {Id::kElectionObserve, as<api::LeaderRequest>},
     {Id::kElectionResign, as<api::ResignRequest>},
+    {Id::kHealthCheck, no_details},
+    {Id::kHealthList, no_details},
+    {Id::kHealthWatch, no_details},
+    {Id::kV2Read, no_details},
     {Id::kV2Write, as_v2},
+    {Id::kV2Watch, no_details},
+    {Id::kV2Statistics, no_details},
+    {Id::kStandbyStatus, no_details},
+    {Id::kStandbyPromote, no_details},
+    {Id::kInspectUsage, no_details},
+    {Id::kInspectMember, no_details},
+    {Id::kInspectLoad, no_details},
 };
+static_assert(api::lists_every_method(kAudited), "each method needs a row, in the order of MethodId");
+
+const Audited& audited(const Call& call) { return kAudited[static_cast<size_t>(call.method_id())]; }
 
 // Who, from where, which method, and the decision. `method`: how the principal was established.
 Record begin_record(const Call& call, const Principal& principal, std::string_view method,
@@ -183,9 +234,7 @@ void audit_request(AuthBackend& backend, const Call& call, std::string_view requ
   Record head = begin_record(call, who.principal, who.method, denial);
   head.add_present("target-user", access.user);
   head.add_present("target-role", access.role);
-  for (const auto& [method, add_details] : kDescriptions) {
-    if (method == call.method().id) add_details(request, &head);
-  }
+  audited(call).add_details(request, &head);
   // Anybody can send a request that is denied, so it gets one record at most.
   const size_t keys = access.keys.size(), leases = access.leases.size();
   const size_t parts = denial ? 1 : (std::max({keys, leases, size_t{1}}) - 1) / kMaxKeys + 1;

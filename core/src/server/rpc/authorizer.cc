@@ -10,6 +10,7 @@
 #include "server/rpc/relay.h"
 #include "server/rpc/request_limits.h"
 #include "server/rpc/service_context.h"
+#include "server/state/entry_kinds.h"
 #include "telemetry/log.h"
 #include "v2/request.h"
 
@@ -26,14 +27,6 @@ std::string_view text_of(const plugin::Buffer& bytes) { return {bytes.chars(), b
 
 // For a log line or an error text.
 std::string_view clipped(std::string_view text) { return text.substr(0, 512); }
-
-// Such a request passes neither the log nor the leader.
-bool is_local_administration(const api::Method& method) {
-  const bool is_local = method.work == api::Work::kLocal ||
-                        method.id == api::MethodId::kMaintenanceMoveLeader ||
-                        method.id == api::MethodId::kMaintenanceDowngrade;
-  return is_local && auth::level_of(method.id) == auth::Level::kRoot;
-}
 
 // A request with what it may touch.
 struct Expanded {
@@ -117,7 +110,7 @@ bool Authorizer::applies_to(const Call& call) const {
   // In the last two cases the leader may know that authentication was enabled.
   const bool active = parts_.state.auth.enabled() || state_may_be_stale(call) ||
                       (backend != nullptr && backend->audits()) || parts_.member_health->must_proxy() ||
-                      is_local_administration(call.method());
+                      call.method().on_follower == api::OnFollower::kAsksLeader;
   // The peer port has its own guard, and serves only MemberList.
   return active && call.caller().origin != Caller::Origin::kPeer &&
          auth::level_of(call.method().id) != auth::Level::kPublic;
@@ -149,7 +142,8 @@ void Authorizer::add_local_token(std::string_view token, Principal principal) {
 bool Authorizer::needs_leader(const Call& call, const auth::Access& access) const {
   // The leader checks each renewal anyway.
   if (call.method().id == api::MethodId::kLeaseKeepAlive) return state_may_be_stale(call);
-  if (parts_.member_health->must_proxy() || is_local_administration(call.method())) return true;
+  if (parts_.member_health->must_proxy() || call.method().on_follower == api::OnFollower::kAsksLeader)
+    return true;
   // Plugins are not asked when an entry is applied, so they must see the lease's current keys now.
   const AuthBackend* backend = parts_.env.host.auth;
   return !access.leases.empty() && parts_.state.auth.enabled() && backend != nullptr && backend->authorizes();
@@ -216,7 +210,8 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
     if (is_behind && can_ask) return ask_leader(std::move(pending));
     // The leader has not decided, but may serve the call.
     if (is_behind && pending->is_admission &&
-        (can_be_proxied(call.method()) || call.method_id() == api::MethodId::kKVRangeStream))
+        (call.method().proxying == api::Proxying::kMayProxy ||
+         call.method_id() == api::MethodId::kKVRangeStream))
       return pending->done(ProxyableResult::proxy_or(member_is_behind()));
   }
   conclude(*pending, request.access, std::move(denial));
@@ -425,11 +420,15 @@ Authorizer::Denial Authorizer::check_entry(const EntryView& entry) const {
   const bool is_known = auth::decode_identity(entry.identity, &identity);
   if (is_known && !identity.system && !auth::has_current_password(parts_.state.auth, identity.principal))
     return api::rpc_error(Error::kInvalidAuthToken);
-  const bool needs_root = entry.kind == EntryKind::kCompaction || entry.kind == EntryKind::kAlarm;
-  if (!needs_root && entry.kind != EntryKind::kLeaseGrant) return std::nullopt;
+  const auto [where, method] = authorization_of(entry.kind);
+  if (where != EntryKindInfo::Checked::kAtLeader) return std::nullopt;
+  wire::Arena arena(kMaxDecoded);
+  auth::Access access;
+  if (const auto malformed = auth::expand(method, entry.request, arena, &access);
+      malformed != wire::DecodeError::kNone)
+    return api::undecodable_request(wire::text_of(malformed));
   const std::optional<Error> error =
-      auth::check(parts_.state.auth, parts_.state.lessor, is_known ? &identity : nullptr,
-                  {.level = needs_root ? auth::Level::kRoot : auth::Level::kUser});
+      auth::check(parts_.state.auth, parts_.state.lessor, is_known ? &identity : nullptr, access);
   return error ? Denial(api::rpc_error(*error)) : std::nullopt;
 }
 

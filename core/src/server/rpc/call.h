@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "api/errors.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "quorate/base/function.h"
 #include "quorate/plugin/transport.h"
 #include "server/rpc/call_flow.h"

@@ -125,8 +125,48 @@ void classify(api::MethodId method, std::string_view request, CallUsage* out) {
       return set(outline.is_renewal ? Kind::kUnlimited : Kind::kWrite, outline.path,
                  Refusable::kUnlessRelease);
     }
-    default:
-      return;
+    case Id::kKVCompact:
+    case Id::kLeaseKeepAlive:
+    case Id::kClusterMemberAdd:
+    case Id::kClusterMemberRemove:
+    case Id::kClusterMemberUpdate:
+    case Id::kClusterMemberList:
+    case Id::kClusterMemberPromote:
+    case Id::kMaintenanceAlarm:
+    case Id::kMaintenanceStatus:
+    case Id::kMaintenanceDefragment:
+    case Id::kMaintenanceHash:
+    case Id::kMaintenanceHashKV:
+    case Id::kMaintenanceSnapshot:
+    case Id::kMaintenanceMoveLeader:
+    case Id::kMaintenanceDowngrade:
+    case Id::kAuthEnable:
+    case Id::kAuthDisable:
+    case Id::kAuthStatus:
+    case Id::kAuthenticate:
+    case Id::kAuthUserAdd:
+    case Id::kAuthUserGet:
+    case Id::kAuthUserList:
+    case Id::kAuthUserDelete:
+    case Id::kAuthUserChangePassword:
+    case Id::kAuthUserGrantRole:
+    case Id::kAuthUserRevokeRole:
+    case Id::kAuthRoleAdd:
+    case Id::kAuthRoleGet:
+    case Id::kAuthRoleList:
+    case Id::kAuthRoleDelete:
+    case Id::kAuthRoleGrantPermission:
+    case Id::kAuthRoleRevokePermission:
+    case Id::kHealthCheck:
+    case Id::kHealthList:
+    case Id::kHealthWatch:
+    case Id::kV2Statistics:
+    case Id::kStandbyStatus:
+    case Id::kStandbyPromote:
+    case Id::kInspectUsage:
+    case Id::kInspectMember:
+    case Id::kInspectLoad:
+      return;  // They are unlimited.
   }
 }
 

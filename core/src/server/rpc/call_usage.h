@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "api/methods.h"
+#include "api/method.h"
 #include "load/limiter.h"
 
 namespace quorate::server {

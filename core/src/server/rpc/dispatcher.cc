@@ -8,20 +8,18 @@
 namespace quorate::server {
 namespace {
 
-// Whether the method would respond from the empty state of a new member. Other reads wait, or are proxied.
-bool would_read_empty_state(const Dispatcher::Parts& parts, api::MethodId id) {
-  // A founder's empty store is the cluster's first revision, so a watch can begin there.
-  if (api::is_watch(id)) return !parts.raft->applied_index();
-  const bool reads_at_once = id == api::MethodId::kMaintenanceHash ||
-                             id == api::MethodId::kMaintenanceHashKV || id == api::MethodId::kInspectUsage;
-  return reads_at_once && !parts.state.store().applied();
+bool lacks_data(const Dispatcher::Parts& parts, api::NeedsData needs) {
+  return (needs == api::NeedsData::kLog && !parts.raft->applied_index()) ||
+         (needs == api::NeedsData::kStore && !parts.state.store().applied());
+}
+
+bool may_call(const api::Method& method, Caller::Origin origin, plugin::ServerWriter& writer) {
+  if (origin == Caller::Origin::kPeer) return method.ports == api::Ports::kBoth;
+  return method.family != api::Family::kV2 || origin == Caller::Origin::kProxied ||
+         writer.query(api::kV2CallerId) != nullptr;
 }
 
 std::string_view text_of(plugin::ByteView bytes) { return {bytes.chars(), bytes.size}; }
-
-api::RpcError not_implemented(const api::Method& method) {
-  return api::unimplemented(std::string("method ") + std::string(method.name()) + " not implemented");
-}
 
 std::string_view api_version_of(const plugin::CallInfo& info) {
   for (const plugin::Header& header : info.metadata) {
@@ -74,18 +72,6 @@ api::RpcError member_has_no_data() {
           "etcdserver: this member has not received its cluster's data yet; use another member"};
 }
 
-bool served_with_invalid_state(api::MethodId id) {
-  return id == api::MethodId::kMaintenanceStatus || id == api::MethodId::kMaintenanceAlarm ||
-         id == api::MethodId::kClusterMemberList || id == api::MethodId::kHealthCheck ||
-         id == api::MethodId::kHealthList || id == api::MethodId::kHealthWatch ||
-         id == api::MethodId::kInspectMember;
-}
-
-bool served_by_broken_standby(api::MethodId id) {
-  return served_with_invalid_state(id) || api::is_standby(id) || id == api::MethodId::kAuthenticate ||
-         id == api::MethodId::kMaintenanceSnapshot;
-}
-
 void Dispatcher::on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
                          plugin::StreamReader** out) {
   admit(info, caller_of(info), writer, out);
@@ -109,15 +95,9 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
   const std::string_view path = text_of(info.method);
   const bool from_peer = caller.origin == Caller::Origin::kPeer;
   if (from_peer && path.starts_with(peer::kServicePrefix)) return parts_.cluster->on_call(info, writer, out);
-  // The peer port may be guarded differently, so it serves no client method but MemberList, from which a new
-  // member learns its id.
   const api::Method* method = api::find_method(path);
-  if (method == nullptr &&
-      (caller.origin == Caller::Origin::kProxied || writer->query(api::kV2CallerId) != nullptr))
-    method = api::find_v2_method(path);
-  if (method == nullptr) method = api::find_own_method(path);
-  if (from_peer && method != nullptr && method->id != api::MethodId::kClusterMemberList) method = nullptr;
-  if (method == nullptr) return refuse(api::unknown_method(path));
+  if (method == nullptr || !may_call(*method, caller.origin, *writer))
+    return refuse(api::unknown_method(path));
   if (const auto error = refusal(info, method, from_peer)) {
     // A v2 client sends its password with each request, and so cannot log in at another member.
     const bool is_v2_login =
@@ -130,7 +110,6 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
 
   const NewCall call{context_, *method, info, writer, std::move(caller)};
   *out = method->kind == api::MethodKind::kUnary ? new UnaryCall(call) : handlers_.stream(call);
-  if (*out == nullptr) refuse(not_implemented(*method));
 }
 
 std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, const api::Method* method,
@@ -146,17 +125,14 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
       return api::rpc_error(api::Error::kNoLeader);
   }
   if (!from_peer && parts_.status.is_root_setup_pending()) return member_awaits_root();
-  if (!from_peer && !parts_.status.is_state_good() && !served_with_invalid_state(method->id))
+  if (!from_peer && !parts_.status.is_state_good() && method->worst_state < api::WorstState::kInvalid)
     return member_is_repairing();
-  if (parts_.state.standby.role == StandbyRole::kBroken && !served_by_broken_standby(method->id))
+  if (parts_.state.standby.role == StandbyRole::kBroken && method->worst_state < api::WorstState::kBroken)
     return standby_is_broken(parts_.state.standby);
   if (!from_peer && method->on_learner == api::OnLearner::kNo && parts_.state.is_learner())
     return api::rpc_error(api::Error::kNotSupportedForLearner);
   if (api::is_watch(method->id) && parts_.member_health->must_refuse_streams()) return member_is_behind();
-  if (method->work == api::Work::kLocal && would_read_empty_state(parts_, method->id))
-    return member_has_no_data();
-  if (method->kind == api::MethodKind::kUnary && handlers_.unary(method->id) == nullptr)
-    return not_implemented(*method);
+  if (lacks_data(parts_, method->needs_data)) return member_has_no_data();
   return std::nullopt;
 }
 
@@ -169,7 +145,7 @@ void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
       call, call->message(), [this, call, handler](const ProxyableResult& decided) {
         if (!decided.error) return serve(call, handler);
         // This member cannot catch up, and its leader has not decided in time.
-        if (decided.is_for_leader && can_be_proxied(call->method()) &&
+        if (decided.is_for_leader && call->method().proxying == api::Proxying::kMayProxy &&
             context_.load().knows_limits_of(*call, call->usage()))
           return serve(call,
                        [](ServiceContext&, plugin::Ref<UnaryCall> passed) { relay(std::move(passed)); });

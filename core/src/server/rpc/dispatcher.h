@@ -19,7 +19,7 @@ namespace quorate::server {
 
 using Handler = void (*)(ServiceContext&, plugin::Ref<UnaryCall>);
 
-// Each returns null for a method that it does not serve, which fails with Unimplemented.
+// `unary` serves every unary method, and `stream` every other.
 struct HandlerTable {
   Handler (*unary)(api::MethodId);
   plugin::StreamReader* (*stream)(const NewCall&);
@@ -33,10 +33,6 @@ api::RpcError member_is_repairing();
 api::RpcError member_awaits_root();
 // The error for a read of the empty state that a new member has until it gets the cluster's.
 api::RpcError member_has_no_data();
-// Whether a member serves the method while its state is invalid.
-bool served_with_invalid_state(api::MethodId id);
-// The same for a broken standby, from which an operator must be able to learn the cause and save the data.
-bool served_by_broken_standby(api::MethodId id);
 
 class Dispatcher {
  public:

@@ -93,10 +93,7 @@ void LockCleaner::on_removal_ended(Claim claim, bool succeeded) {
 void LockCleaner::drain() {
   is_draining_ = true;
   context_.calls().finish_if(
-      [](const Call& call) {
-        return call.method_id() == api::MethodId::kLock ||
-               call.method_id() == api::MethodId::kElectionCampaign;
-      },
+      [](const Call& call) { return call.method().lifetime == api::Lifetime::kAwaitsLock; },
       api::rpc_error(api::Error::kStopped));
 }
 

@@ -7,7 +7,7 @@
 #include <memory>
 
 #include "api/errors.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "flow/reservation.h"
 #include "quorate/base/function.h"
 #include "quorate/plugin/transport.h"

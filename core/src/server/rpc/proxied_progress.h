@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "api/methods.h"
+#include "api/method.h"
 
 namespace quorate::server {
 

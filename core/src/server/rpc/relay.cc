@@ -38,8 +38,6 @@ std::optional<Forwarded> decode(const peer::Request& request, Caller::Origin ori
     if (fields.number() == kMessage && fields.is_bytes()) message = fields.bytes();
   }
   const api::Method* method = api::find_method(path);
-  if (method == nullptr) method = api::find_v2_method(path);
-  if (method == nullptr) method = api::find_own_method(path);
   std::optional<Caller> caller = decode_caller(bytes, origin, request.from);
   if (method == nullptr || !caller) return std::nullopt;
   return Forwarded{*method, plugin::Buffer::copy_of({message.data(), message.size()}), std::move(*caller)};
@@ -114,13 +112,6 @@ class CheckedCall final : public Call {
 
 }  // namespace
 
-bool can_be_proxied(const api::Method& method) {
-  return method.kind == api::MethodKind::kUnary &&
-         (method.work == api::Work::kRead || method.work == api::Work::kReplicated ||
-          method.id == api::MethodId::kLeaseTimeToLive || method.id == api::MethodId::kLeaseLeases ||
-          api::is_standby(method.id));
-}
-
 void relay(plugin::Ref<UnaryCall> call, uint64_t timeout_ns) {
   const plugin::Buffer request = encode(*call, call->caller(), call->message());
   Requests& requests = call->context().requests();
@@ -137,7 +128,7 @@ void relay(plugin::Ref<UnaryCall> call, uint64_t timeout_ns) {
 void carry_out(ServiceContext& context, ProxiedResponses& responses, const peer::Request& request,
                UniqueFunction<void(const api::RpcError&, plugin::Buffer)> answer) {
   std::optional<Forwarded> call = decode(request, Caller::Origin::kProxied);
-  if (!call || !can_be_proxied(call->method)) return answer(malformed(), {});
+  if (!call || call->method.proxying != api::Proxying::kMayProxy) return answer(malformed(), {});
   // A member that has just handed its leadership over serves the call as a follower.
   if (!context.admin().is_leader() && api::is_standby(call->method.id))
     return answer(api::rpc_error(api::Error::kLeaderChanged), {});

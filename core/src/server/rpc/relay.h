@@ -17,7 +17,6 @@ namespace quorate::server {
 
 class ServiceContext;
 
-bool can_be_proxied(const api::Method& method);
 // At the member, which is not the leader. Answers the call. `timeout_ns` 0: that of a request.
 void relay(plugin::Ref<UnaryCall> call, uint64_t timeout_ns = 0);
 // At the leader.

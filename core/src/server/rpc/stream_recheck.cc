@@ -15,14 +15,18 @@ namespace {
 constexpr size_t kMaxRechecks = 8;
 constexpr size_t kVisitsPerIteration = 16;
 
-bool waits_for_lock(api::MethodId id) {
-  return id == api::MethodId::kLock || id == api::MethodId::kElectionCampaign;
-}
-
-bool ends_with_token(api::MethodId id, const Principal& principal) {
-  if (api::is_watch(id) || id == api::MethodId::kElectionObserve)
-    return principal.needs_recheck || principal.expires_watches;
-  return principal.needs_recheck && (waits_for_lock(id) || id == api::MethodId::kLeaseKeepAlive);
+bool ends_with_token(api::Lifetime lifetime, const Principal& principal) {
+  switch (lifetime) {
+    case api::Lifetime::kBounded:
+      return false;
+    case api::Lifetime::kAwaitsLock:
+    case api::Lifetime::kOpenEnded:
+      return principal.needs_recheck;
+    case api::Lifetime::kObserves:
+    case api::Lifetime::kWatches:
+      break;
+  }
+  return principal.needs_recheck || principal.expires_watches;
 }
 
 bool has_same_rights(const Principal& a, const Principal& b) {
@@ -49,7 +53,7 @@ StreamRecheck::StreamRecheck(const MemberEnv& env, ReplicatedState& state,
 void StreamRecheck::on_allowed(Call& call) {
   const Caller& caller = call.caller();
   if (!caller.identity || caller.origin != Caller::Origin::kClient || !caller.credentials ||
-      !ends_with_token(call.method_id(), caller.identity->principal))
+      !ends_with_token(call.method().lifetime, caller.identity->principal))
     return;
   Token& token = tokens_[caller.credentials->token];
   const bool is_new = !call.is_rechecked();
@@ -177,7 +181,7 @@ void StreamRecheck::make_visits() {
     if (visit.error) {
       const api::RpcError error = ending_of(call, *visit.error);
       call.as_stream() != nullptr ? call.as_stream()->finish_for_resume(error) : call.finish(error);
-    } else if (waits_for_lock(call.method_id())) {
+    } else if (call.method().lifetime == api::Lifetime::kAwaitsLock) {
       if (const auto denial = call.context().authorizer().check_lock(static_cast<UnaryCall&>(call)))
         call.finish(*denial);
     } else if (StreamCall* stream = call.as_stream()) {

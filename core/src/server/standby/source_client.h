@@ -12,7 +12,7 @@
 
 #include "api/errors.h"
 #include "api/messages.h"
-#include "api/methods.h"
+#include "api/method.h"
 #include "quorate/dialer.h"
 #include "quorate/options.h"
 #include "runtime/scope.h"

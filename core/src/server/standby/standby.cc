@@ -69,8 +69,9 @@ void Standby::announce(const StandbyState& before) {
           LogField::if_present("cause", state.cause)});
   if (state.role == StandbyRole::kBroken) {
     context_.calls().for_each_stream([](StreamCall& call) { call.on_health(); });
-    context_.calls().finish_if([](const Call& call) { return !served_by_broken_standby(call.method().id); },
-                               standby_is_broken(state));
+    context_.calls().finish_if(
+        [](const Call& call) { return call.method().worst_state < api::WorstState::kBroken; },
+        standby_is_broken(state));
   }
   if (state.role != StandbyRole::kPrimary || !before.follows()) return;
   if (state.forced && parts_.state.store().compacted() > state.promoted_revision) {

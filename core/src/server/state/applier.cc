@@ -264,26 +264,16 @@ bool Applier::denied(const EntryView& entry, Outcome* out) const {
     return out->error.has_value();
   }
   if (!state_.auth.enabled()) return false;
-  api::MethodId method = api::MethodId::kAuthDisable;  // stands for every change: all need root
+  const auto [where, method] = authorization_of(entry.kind);
+  if (where != EntryKindInfo::Checked::kAtApply) return false;
   std::string_view request = entry.request;
   std::string recursive;
   if (entry.kind == EntryKind::kV2Write) {
-    method = api::MethodId::kV2Write;
     if (v2::Request r;
         v2::decode(request, &r) && r.reaches_into_directory() && state_.v2.is_directory(r.path)) {
       r.recursive = true;
       request = recursive = v2::encode(r);
     }
-  } else if (entry.kind == EntryKind::kPut) {
-    method = api::MethodId::kKVPut;
-  } else if (entry.kind == EntryKind::kDeleteRange) {
-    method = api::MethodId::kKVDeleteRange;
-  } else if (entry.kind == EntryKind::kTxn) {
-    method = api::MethodId::kKVTxn;
-  } else if (entry.kind == EntryKind::kLeaseRevoke) {
-    method = api::MethodId::kLeaseRevoke;
-  } else if (entry.kind != EntryKind::kAuthChange) {
-    return false;
   }
   wire::Arena arena;
   auth::Access access;

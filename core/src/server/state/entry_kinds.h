@@ -1,5 +1,5 @@
 // Says what each kind of log entry means to the rest of the server. No decision depends on the order of
-// EntryKind, so a new kind needs a row here, with every column.
+// EntryKind, so a new kind needs a row here, with every column, and its authorization.
 //
 // [thread-safe] It is constant.
 #pragma once
@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <string_view>
 
+#include "api/method.h"
 #include "server/state/entry.h"
 
 namespace quorate::server {
@@ -21,6 +22,13 @@ struct EntryKindInfo {
     kRetry,       // it comes from a member that has just joined, and has not seen the role yet
     kRefuseAuth,  // users and roles come from the source
     kRefuseV2,
+  };
+  // Where the entry's caller is checked again, beyond its admission. The check at apply is replicated, so a
+  // kind must not move into it or out of it: members of two releases would diverge (ADR 13).
+  enum class Checked : uint8_t { kNowhere, kAtLeader, kAtApply };
+  struct Authorization {
+    Checked where;
+    api::MethodId method;  // whose policy applies to the entry's request
   };
   // Whether a member that starts without a leader may serve reads before it has applied such an entry.
   enum class AtStart : uint8_t { kHoldsReads, kIgnored };
@@ -62,6 +70,44 @@ inline constexpr auto kEntryKinds = [] {
   });
   // clang-format on
 }();
+
+// Returns how an entry of that kind is authorized. Only members propose those that are checked nowhere, apart
+// from a login, which is public.
+constexpr EntryKindInfo::Authorization authorization_of(EntryKind kind) {
+  using enum EntryKindInfo::Checked;
+  using Id = api::MethodId;
+  switch (kind) {
+    case EntryKind::kPut:
+      return {kAtApply, Id::kKVPut};
+    case EntryKind::kDeleteRange:
+      return {kAtApply, Id::kKVDeleteRange};
+    case EntryKind::kTxn:
+      return {kAtApply, Id::kKVTxn};
+    case EntryKind::kLeaseRevoke:
+      return {kAtApply, Id::kLeaseRevoke};
+    case EntryKind::kV2Write:
+      return {kAtApply, Id::kV2Write};
+    case EntryKind::kAuthChange:  // Every change needs root, as this one does.
+      return {kAtApply, Id::kAuthDisable};
+    case EntryKind::kCompaction:
+      return {kAtLeader, Id::kKVCompact};
+    case EntryKind::kLeaseGrant:
+      return {kAtLeader, Id::kLeaseGrant};
+    case EntryKind::kAlarm:
+      return {kAtLeader, Id::kMaintenanceAlarm};
+    case EntryKind::kPublish:
+    case EntryKind::kClusterVersion:
+    case EntryKind::kForgetMembers:
+    case EntryKind::kLogin:
+    case EntryKind::kV2Expire:
+    case EntryKind::kRefusal:
+    case EntryKind::kLeaseCheckpoint:
+    case EntryKind::kStandbyChanges:
+    case EntryKind::kStandbyCommand:
+      break;
+  }
+  return {kNowhere, {}};
+}
 
 // Returns whether a kind has that number. decode_entry() accepts no other.
 constexpr bool is_entry_kind(size_t number) { return number >= 1 && number <= kEntryKinds.size(); }
