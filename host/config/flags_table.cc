@@ -313,7 +313,7 @@ const std::vector<FlagRow> kFlags = {
      "snapshot of that cluster.",
      "", ""},
     {kQuorate, "standby-user", kText, "", kHonoured,
-     "With --standby-of: a user with the role root on the source.", "", ""},
+     "With --standby-of: a user with the role quorate:standby on the source. On etcd it needs root.", "", ""},
     {kQuorate, "standby-password-file", kText, "", kHonoured, "A file with the password of --standby-user.",
      "", ""},
     {kQuorate, "standby-trusted-ca-file", kText, "", kHonoured,

@@ -42,7 +42,7 @@ UsageResponse scan(const Context& context, const UsageRequest& request, const cl
   if (status.code == client::Code::kUnimplemented)
     throw Failure(kError,
                   "this server cannot sum sizes by prefix: like etcd, it lacks the call Inspect.Usage");
-  check_permitted(status, "the role root");
+  check_permitted(status, "read permission on the whole prefix, or the role quorate:monitor");
   return response;
 }
 
@@ -167,9 +167,11 @@ int run_du(const Arguments& arguments) {
 
   double seconds = 0;
   if (window.count() > 0) {
-    // Only for the revision, and to fail before the wait.
+    // Only for the revision, and to fail before the wait. It names hardly any key, and none outside the
+    // prefix.
     UsageRequest first;
-    first.set_prefix(std::string(mvcc::UsageQuery::kMaxNameBytes, '\xff'));
+    std::string& probe = *first.mutable_prefix() = request.prefix();
+    probe.resize(std::max<size_t>(probe.size(), mvcc::UsageQuery::kMaxNameBytes), '\xff');
     request.set_since_revision(scan(context, first, options).header().revision());
     const Clock::time_point start = Clock::now();
     std::this_thread::sleep_for(window);
@@ -196,8 +198,8 @@ Command du_command() {
   return {"du", "[PREFIX]", 0, 1, "Print which prefixes and keys hold the most bytes",
     "The sizes are those that count against the quota. HISTORY is what a compaction would remove. A prefix "
     "includes the lines indented below it, and (other) is what they leave. NAME* stands for many small keys that "
-    "begin with NAME. Needs the role root, and a server that is Quorate. Has no time limit unless "
-    "--command-timeout is given.",
+    "begin with NAME. Needs read permission on the prefix or the role quorate:monitor, and a server that is "
+    "Quorate. Has no time limit unless --command-timeout is given.",
     "quoratectl du\n"
     "quoratectl du /registry/ --depth=1\n"
     "quoratectl du --writes=10s",

@@ -71,7 +71,8 @@ std::string download_snapshot(client::Stream& stream, const std::function<void(s
     size += part.blob().size();
     bar.set(size, size + part.remaining_bytes());
   }
-  check_permitted(stream.status(), "the role root", kInterrupted);
+  check_permitted(stream.status(), "the role root, or quorate:backup with read permission on all keys",
+                  kInterrupted);
   if (hash->finish() != tail)
     throw Failure(kInterrupted, "the snapshot does not match its SHA-256; nothing was saved");
   return version;

@@ -40,9 +40,9 @@ LoadResponse fetch_load(const Context& context, const LoadRequest& request) {
                   "this server does not count its callers: like etcd, it lacks the call Inspect.Load");
   if (status.code == client::Code::kDeadlineExceeded || status.code == client::Code::kUnavailable)
     throw Failure(kError, status.message +
-                              "; if the cluster has no quorum, a password cannot log in: use root's "
+                              "; if the cluster has no quorum, a password cannot log in: use a "
                               "certificate (--cert, --key) instead of --user");
-  check_permitted(status, "the role root");
+  check_permitted(status, "the role quorate:monitor");
   return response;
 }
 
@@ -89,7 +89,7 @@ Command top_command() {
   using enum FlagType;
   return {"top", "", 0, 0, "Show which callers and prefixes cause the most load",
     "Sums the last 10 seconds of all members. A caller is a user, else the name in a certificate, else an address. "
-    "Refreshes on a terminal, and prints once to a pipe or with -w json. Needs the role root, and a server that is "
+    "Refreshes on a terminal, and prints once to a pipe or with -w json. Needs the role quorate:monitor, and a server that is "
     "Quorate. To stop a caller, see the server's --limits-file.",
     "quoratectl top\n"
     "quoratectl top --sort=watches\n"

@@ -219,7 +219,8 @@ TABLE(StandbyPromoteRequest, "quoratepb.StandbyPromoteRequest", F(1, dry_run), F
 TABLE(StandbyResponse, "quoratepb.StandbyResponse", F(1, header), S(2, role), F(3, cause), F(4, source_urls),
       F(5, source_cluster_id), F(6, source_revision), F(7, lag_ms), F(8, compared_revision),
       F(9, compared_unix_seconds), F(10, promoted_revision), F(11, forced), F(12, source_fenced),
-      F(13, blockers), F(14, has_v2_keys), F(15, problems), F(16, source_seen_unix_seconds))
+      F(13, blockers), F(14, has_v2_keys), F(15, problems), F(16, source_seen_unix_seconds),
+      F(17, lacks_rights))
 TABLE(UsageRequest, "quoratepb.UsageRequest", F(1, prefix), F(2, delimiter), F(3, depth), F(4, limit),
       F(5, since_revision))
 TABLE(UsageEntry, "quoratepb.UsageEntry", F(1, name), F(2, is_key), F(3, keys), F(4, current_bytes),

@@ -37,6 +37,7 @@ struct StandbyResponse {
   bool has_v2_keys = false;
   wire::Repeated<std::string_view> problems;
   uint64_t source_seen_unix_seconds = 0;
+  bool lacks_rights = false;
   static const wire::MessageTable kTable;
 };
 

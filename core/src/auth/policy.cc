@@ -14,6 +14,9 @@ namespace {
 using api::Error;
 using Id = api::MethodId;
 
+constexpr std::string_view kAllKeys("\0", 1);  // as both a key and a range end
+constexpr RoleSet kOnCall = kMonitor | kOperator;
+
 void add(const api::RangeRequest& r, Access* out) { out->keys.push_back({r.key, r.range_end, false}); }
 
 void add(const api::MemberRequest& r, Access* out) {
@@ -77,7 +80,14 @@ void add(const api::LeaseTimeToLiveRequest& r, Access* out) {
 void add(const api::LeaseLeasesRequest&, Access* out) { out->reads_all_leases = true; }
 
 void add(const api::AlarmRequest& r, Access* out) {
-  if (r.action != api::AlarmRequest::AlarmAction::kGet) out->level = Level::kRoot;
+  using Action = api::AlarmRequest::AlarmAction;
+  if (r.action == Action::kGet) return;
+  out->level = Level::kRoot;
+  // A CORRUPT alarm is the fence of a promotion. An operator who lifted it would leave two primaries.
+  if (r.alarm == api::AlarmType::kCorrupt &&
+      (r.action == Action::kActivate || r.action == Action::kDeactivate))
+    out->roles = kStandby;
+  if (r.alarm == api::AlarmType::kNoSpace && r.action == Action::kDeactivate) out->roles = kOperator;
 }
 
 void add(const api::AuthUserGetRequest& r, Access* out) {
@@ -116,8 +126,20 @@ wire::DecodeError by(std::string_view bytes, wire::Arena& arena, Access* out) {
 }
 
 wire::DecodeError reads_all_keys(std::string_view, wire::Arena&, Access* out) {
-  constexpr std::string_view kAll("\0", 1);
-  out->keys.push_back({kAll, kAll, false});
+  out->keys.push_back({kAllKeys, kAllKeys, false});
+  return wire::DecodeError::kNone;
+}
+
+wire::DecodeError reads_all_values(std::string_view bytes, wire::Arena& arena, Access* out) {
+  out->roles_need_keys = true;
+  return reads_all_keys(bytes, arena, out);
+}
+
+wire::DecodeError reads_prefix(std::string_view bytes, wire::Arena& arena, Access* out) {
+  api::UsageRequest r;
+  if (const auto error = wire::decode(&r, bytes, arena); error != wire::DecodeError::kNone) return error;
+  if (r.prefix.empty()) return reads_all_keys(bytes, arena, out);
+  out->keys.push_back({r.prefix, arena.copy(api::prefix_end(r.prefix)), false});
   return wire::DecodeError::kNone;
 }
 
@@ -146,75 +168,85 @@ wire::DecodeError by_v2(std::string_view bytes, wire::Arena& arena, Access* out)
 struct Policy {
   Id id;
   Level level;
+  // The built-in roles that unlock it. No method that is checked at apply may have any.
+  RoleSet roles;
   // Null: the request's contents do not matter.
   wire::DecodeError (*expand)(std::string_view, wire::Arena&, Access*) = nullptr;
 };
 
 // Lock and Election consist of KV, Lease and Watch calls, each of which is authorized for the same caller.
 constexpr Policy kPolicies[] = {
-    {Id::kKVRange, Level::kUser, by<api::RangeRequest>},
-    {Id::kKVRangeStream, Level::kUser, by<api::RangeRequest>},
-    {Id::kKVPut, Level::kUser, by<api::PutRequest>},
-    {Id::kKVDeleteRange, Level::kUser, by<api::DeleteRangeRequest>},
-    {Id::kKVTxn, Level::kUser, by<api::TxnRequest>},
-    {Id::kKVCompact, Level::kRoot},
-    {Id::kWatch, Level::kUser, by<api::WatchRequest>},
-    {Id::kLeaseGrant, Level::kUser},
-    {Id::kLeaseRevoke, Level::kUser, by<api::LeaseRevokeRequest>},
-    {Id::kLeaseKeepAlive, Level::kUser, by<api::LeaseKeepAliveRequest>},
-    {Id::kLeaseTimeToLive, Level::kUser, by<api::LeaseTimeToLiveRequest>},
-    {Id::kLeaseLeases, Level::kUser, by<api::LeaseLeasesRequest>},
-    {Id::kClusterMemberAdd, Level::kRoot},
-    {Id::kClusterMemberRemove, Level::kRoot},
-    {Id::kClusterMemberUpdate, Level::kRoot},
-    {Id::kClusterMemberList, Level::kUser},
-    {Id::kClusterMemberPromote, Level::kRoot},
-    {Id::kMaintenanceAlarm, Level::kUser, by<api::AlarmRequest>},
-    {Id::kMaintenanceStatus, Level::kUser},
-    {Id::kMaintenanceDefragment, Level::kRoot},
-    {Id::kMaintenanceHash, Level::kRoot},
-    {Id::kMaintenanceHashKV, Level::kRoot},
-    {Id::kMaintenanceSnapshot, Level::kRoot, reads_all_keys},
-    {Id::kMaintenanceMoveLeader, Level::kRoot},
-    {Id::kMaintenanceDowngrade, Level::kRoot},
-    {Id::kAuthEnable, Level::kRoot},
-    {Id::kAuthDisable, Level::kRoot},
-    {Id::kAuthStatus, Level::kPublic},
-    {Id::kAuthenticate, Level::kPublic},
-    {Id::kAuthUserAdd, Level::kRoot, by<api::AuthUserAddRequest>},
-    {Id::kAuthUserGet, Level::kRoot, by<api::AuthUserGetRequest>},
-    {Id::kAuthUserList, Level::kRoot},
-    {Id::kAuthUserDelete, Level::kRoot, by<api::AuthUserDeleteRequest>},
-    {Id::kAuthUserChangePassword, Level::kRoot, by<api::AuthUserChangePasswordRequest>},
-    {Id::kAuthUserGrantRole, Level::kRoot, by<api::AuthUserGrantRoleRequest>},
-    {Id::kAuthUserRevokeRole, Level::kRoot, by<api::AuthUserRevokeRoleRequest>},
-    {Id::kAuthRoleAdd, Level::kRoot, by<api::AuthRoleAddRequest>},
-    {Id::kAuthRoleGet, Level::kRoot, by<api::AuthRoleGetRequest>},
-    {Id::kAuthRoleList, Level::kRoot},
-    {Id::kAuthRoleDelete, Level::kRoot, by<api::AuthRoleDeleteRequest>},
-    {Id::kAuthRoleGrantPermission, Level::kRoot, by<api::AuthRoleGrantPermissionRequest>},
-    {Id::kAuthRoleRevokePermission, Level::kRoot, by<api::AuthRoleRevokePermissionRequest>},
-    {Id::kLock, Level::kUser},
-    {Id::kLockUnlock, Level::kUser},
-    {Id::kElectionCampaign, Level::kUser},
-    {Id::kElectionProclaim, Level::kUser},
-    {Id::kElectionLeader, Level::kUser},
-    {Id::kElectionObserve, Level::kUser},
-    {Id::kElectionResign, Level::kUser},
-    {Id::kHealthCheck, Level::kPublic},
-    {Id::kHealthList, Level::kPublic},
-    {Id::kHealthWatch, Level::kPublic},
-    {Id::kV2Read, Level::kUser, by_v2},
-    {Id::kV2Write, Level::kUser, by_v2},
-    {Id::kV2Watch, Level::kUser, by_v2},
-    {Id::kV2Statistics, Level::kUser},
-    {Id::kStandbyStatus, Level::kRoot},
-    {Id::kStandbyPromote, Level::kRoot},
-    {Id::kInspectUsage, Level::kRoot, reads_all_keys},
-    {Id::kInspectMember, Level::kUser, by<api::MemberRequest>},
-    {Id::kInspectLoad, Level::kRoot, reads_all_keys},
+    {Id::kKVRange, Level::kUser, kNoRole, by<api::RangeRequest>},
+    {Id::kKVRangeStream, Level::kUser, kNoRole, by<api::RangeRequest>},
+    {Id::kKVPut, Level::kUser, kNoRole, by<api::PutRequest>},
+    {Id::kKVDeleteRange, Level::kUser, kNoRole, by<api::DeleteRangeRequest>},
+    {Id::kKVTxn, Level::kUser, kNoRole, by<api::TxnRequest>},
+    {Id::kKVCompact, Level::kRoot, kOperator | kStandby},
+    {Id::kWatch, Level::kUser, kNoRole, by<api::WatchRequest>},
+    {Id::kLeaseGrant, Level::kUser, kNoRole},
+    {Id::kLeaseRevoke, Level::kUser, kNoRole, by<api::LeaseRevokeRequest>},
+    {Id::kLeaseKeepAlive, Level::kUser, kNoRole, by<api::LeaseKeepAliveRequest>},
+    {Id::kLeaseTimeToLive, Level::kUser, kNoRole, by<api::LeaseTimeToLiveRequest>},
+    {Id::kLeaseLeases, Level::kUser, kNoRole, by<api::LeaseLeasesRequest>},
+    {Id::kClusterMemberAdd, Level::kRoot, kNoRole},
+    {Id::kClusterMemberRemove, Level::kRoot, kNoRole},
+    {Id::kClusterMemberUpdate, Level::kRoot, kNoRole},
+    {Id::kClusterMemberList, Level::kUser, kNoRole},
+    {Id::kClusterMemberPromote, Level::kRoot, kNoRole},
+    {Id::kMaintenanceAlarm, Level::kUser, kNoRole, by<api::AlarmRequest>},
+    {Id::kMaintenanceStatus, Level::kUser, kNoRole},
+    {Id::kMaintenanceDefragment, Level::kRoot, kOperator},
+    {Id::kMaintenanceHash, Level::kRoot, kOperator},
+    {Id::kMaintenanceHashKV, Level::kRoot, kOperator | kStandby},
+    {Id::kMaintenanceSnapshot, Level::kRoot, kBackup | kStandby, reads_all_values},
+    {Id::kMaintenanceMoveLeader, Level::kRoot, kOperator},
+    {Id::kMaintenanceDowngrade, Level::kRoot, kNoRole},
+    {Id::kAuthEnable, Level::kRoot, kNoRole},
+    {Id::kAuthDisable, Level::kRoot, kNoRole},
+    {Id::kAuthStatus, Level::kPublic, kNoRole},
+    {Id::kAuthenticate, Level::kPublic, kNoRole},
+    {Id::kAuthUserAdd, Level::kRoot, kNoRole, by<api::AuthUserAddRequest>},
+    {Id::kAuthUserGet, Level::kRoot, kOnCall | kStandby, by<api::AuthUserGetRequest>},
+    {Id::kAuthUserList, Level::kRoot, kOnCall},
+    {Id::kAuthUserDelete, Level::kRoot, kNoRole, by<api::AuthUserDeleteRequest>},
+    {Id::kAuthUserChangePassword, Level::kRoot, kNoRole, by<api::AuthUserChangePasswordRequest>},
+    {Id::kAuthUserGrantRole, Level::kRoot, kNoRole, by<api::AuthUserGrantRoleRequest>},
+    {Id::kAuthUserRevokeRole, Level::kRoot, kNoRole, by<api::AuthUserRevokeRoleRequest>},
+    {Id::kAuthRoleAdd, Level::kRoot, kNoRole, by<api::AuthRoleAddRequest>},
+    {Id::kAuthRoleGet, Level::kRoot, kOnCall | kStandby, by<api::AuthRoleGetRequest>},
+    {Id::kAuthRoleList, Level::kRoot, kOnCall | kBackup | kStandby},
+    {Id::kAuthRoleDelete, Level::kRoot, kNoRole, by<api::AuthRoleDeleteRequest>},
+    {Id::kAuthRoleGrantPermission, Level::kRoot, kNoRole, by<api::AuthRoleGrantPermissionRequest>},
+    {Id::kAuthRoleRevokePermission, Level::kRoot, kNoRole, by<api::AuthRoleRevokePermissionRequest>},
+    {Id::kLock, Level::kUser, kNoRole},
+    {Id::kLockUnlock, Level::kUser, kNoRole},
+    {Id::kElectionCampaign, Level::kUser, kNoRole},
+    {Id::kElectionProclaim, Level::kUser, kNoRole},
+    {Id::kElectionLeader, Level::kUser, kNoRole},
+    {Id::kElectionObserve, Level::kUser, kNoRole},
+    {Id::kElectionResign, Level::kUser, kNoRole},
+    {Id::kHealthCheck, Level::kPublic, kNoRole},
+    {Id::kHealthList, Level::kPublic, kNoRole},
+    {Id::kHealthWatch, Level::kPublic, kNoRole},
+    {Id::kV2Read, Level::kUser, kNoRole, by_v2},
+    {Id::kV2Write, Level::kUser, kNoRole, by_v2},
+    {Id::kV2Watch, Level::kUser, kNoRole, by_v2},
+    {Id::kV2Statistics, Level::kUser, kNoRole},
+    {Id::kStandbyStatus, Level::kRoot, kOnCall | kStandby},
+    {Id::kStandbyPromote, Level::kRoot, kNoRole},
+    {Id::kInspectUsage, Level::kUser, kOnCall, reads_prefix},
+    {Id::kInspectMember, Level::kUser, kOnCall, by<api::MemberRequest>},
+    {Id::kInspectLoad, Level::kRoot, kOnCall, reads_all_keys},
 };
 static_assert(api::lists_every_method(kPolicies), "every method needs a policy, in the order of MethodId");
+
+bool has_one_of(RoleSet wanted, const AuthStore& store, const Principal& principal) {
+  return std::ranges::any_of(kBuiltInRoles, [&](const BuiltInRole& role) {
+    // An external user's group must not count before root has decided that it does.
+    return (wanted & role.bit) != 0 && store.roles().contains(role.name) &&
+           std::ranges::count(roles_of(store, principal), role.name) != 0;
+  });
+}
 
 bool covers_lease(const KeySetUnion& granted, const lease::Lessor& lessor, int64_t id) {
   const lease::Lessor::Keys* keys = lessor.keys(id);
@@ -228,6 +260,7 @@ Level level_of(Id method) { return kPolicies[static_cast<size_t>(method)].level;
 wire::DecodeError expand(Id method, std::string_view request, wire::Arena& arena, Access* out) {
   const Policy& policy = kPolicies[static_cast<size_t>(method)];
   out->level = policy.level;
+  out->roles = policy.roles;
   return policy.expand == nullptr ? wire::DecodeError::kNone : policy.expand(request, arena, out);
 }
 
@@ -272,8 +305,10 @@ std::optional<Error> check(const AuthStore& store, const lease::Lessor& lessor, 
   const Principal& principal = identity->principal;
   const Grants grants = store.grants_of(principal);
   if (grants.root) return std::nullopt;
+  const bool has_role = access.roles != kNoRole && has_one_of(access.roles, store, principal);
+  if (has_role && !access.roles_need_keys) return std::nullopt;
 
-  if (access.level == Level::kRoot) {
+  if (access.level == Level::kRoot && !has_role) {
     const User* user = principal.external ? nullptr : store.find_user(principal.name);
     if (!principal.external && user == nullptr) return Error::kUserNotFound;
     const std::vector<std::string>& roles = roles_of(store, principal);

@@ -10,6 +10,7 @@
 
 #include "api/method.h"
 #include "auth/auth_store.h"
+#include "auth/built_in_roles.h"
 #include "auth/identity.h"
 #include "lease/lessor.h"
 #include "wire/codec.h"
@@ -19,7 +20,7 @@ namespace quorate::auth {
 enum class Level : uint8_t {
   kPublic,  // no identity
   kUser,    // any identity, with permissions for the keys and leases that the request touches
-  kRoot,    // the role root
+  kRoot,    // the role root, or one of Access::roles
 };
 
 // The least that a request of this method needs.
@@ -33,6 +34,10 @@ struct Access {
     bool write;
   };
   Level level = Level::kRoot;
+  // Each of these built-in roles is enough, whatever the level. With `roles_need_keys`, its holder also needs
+  // the permissions for `keys`.
+  RoleSet roles = kNoRole;
+  bool roles_need_keys = false;
   boost::container::small_vector<KeyAccess, 2> keys;
   boost::container::small_vector<Lease, 1> leases;
   bool reads_all_leases = false;

@@ -1,5 +1,6 @@
-// The samples that name users or keys. /metrics never has them. Inspect.Member gives them only to root, only
-// if they are asked for by their whole name, and only those of the member that is called.
+// The samples that name users or keys. /metrics never has them. Inspect.Member gives them only to root,
+// monitors and operators, only if they are asked for by their whole name, and only those of the member that
+// is called.
 #pragma once
 
 #include <string_view>

@@ -458,7 +458,6 @@ TEST_F(Load, EveryMethodIsLimitedOrExempt) {
                     Id::kV2Statistics,
                     Id::kStandbyStatus,
                     Id::kStandbyPromote,
-                    Id::kInspectUsage,
                     Id::kInspectMember,
                     Id::kInspectLoad}
         .contains(id);
@@ -481,7 +480,7 @@ TEST_F(Load, EveryMethodIsLimitedOrExempt) {
     EXPECT_EQ(send(root, id, request) == kTooMany, !is_only_delayed) << last->text;
     EXPECT_GE(rig.time.now() - began, kSecond / 2);
   }
-  EXPECT_EQ(exempt, 41u);
+  EXPECT_EQ(exempt, 40u);
 }
 
 TEST_F(Load, LargeResponsesAreLimitedInEveryForm) {

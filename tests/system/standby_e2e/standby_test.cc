@@ -164,7 +164,7 @@ TEST_F(Migration, MistakesAreNamed) {
   const std::pair<Words, const char*> stuck[] = {
       {with({"--standby-password-file=" + folder_ / "wrong"}), "cannot log in as root"},
       {with({"--standby-user=app"}),
-       getenv("QUORATE_STANDBY_OF_ETCD") ? "not following" : "lacks the role root"},
+       getenv("QUORATE_STANDBY_OF_ETCD") ? "not following" : "needs the role quorate:standby"},
       {with({}, "--standby-trusted-ca-file"), "TLS handshake failed"}};
   for (const auto& [flags, message] : stuck) {
     Server member(quorate(), {.flags = flags});

@@ -119,9 +119,17 @@ std::string RemoteSource::check_access() const {
     throw Failure(kError,
                   "the source is etcd " + go_quote(version) +
                       ", whose watches can lose events; upgrade it to 3.5 or later, or use `snapshot save`");
+  const std::string needs =
+      "a backup needs a user with the role root, or quorate:backup and read permission on all keys";
   pb::AuthRoleListResponse roles;
-  check(context_.try_call("Auth/RoleList", pb::AuthRoleListRequest(), roles, {.stop = stop_}), kError,
-        "a backup needs a user with the role root");
+  check(context_.try_call("Auth/RoleList", pb::AuthRoleListRequest(), roles, {.stop = stop_}), kError, needs);
+  // The branch that does not run is authorized too, so this reads nothing.
+  pb::TxnRequest probe;
+  pb::RangeRequest& all_keys = *probe.add_failure()->mutable_request_range() = count_request(0);
+  all_keys.set_range_end(std::string(kNoEnd));
+  pb::TxnResponse ignored;
+  const client::Status read = context_.try_call("KV/Txn", probe, ignored, {.stop = stop_});
+  if (read.code == client::Code::kPermissionDenied) check(read, kError, needs);
   require_one_cluster();
   return is_before({3, 5, 22}) ? "etcd before 3.5.22 has known faults in its watches" : "";
 }

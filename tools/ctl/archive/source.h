@@ -48,7 +48,7 @@ class Source {
   };
 
   virtual ~Source() = default;
-  // Fails if the server is too old, the user is not root, or the endpoints are of two clusters. Returns a
+  // Fails if the server is too old, the user lacks a right, or the endpoints are of two clusters. Returns a
   // warning, or nothing.
   virtual std::string check_access() const = 0;
   // Linearizable and cheap. With `in_a_hurry` it waits a second at most.

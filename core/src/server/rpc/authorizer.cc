@@ -31,8 +31,10 @@ std::string_view clipped(std::string_view text) { return text.substr(0, 512); }
 // A request with what it may touch.
 struct Expanded {
   Expanded(const NodeOptions& options, const Call& call, const plugin::Buffer& request)
+      : Expanded(options, call, call.method_id(), request) {}
+  Expanded(const NodeOptions& options, const Call& call, api::MethodId method, const plugin::Buffer& request)
       : arena(max_decoded_bytes(options, call.caller())),
-        error(auth::expand(call.method().id, text_of(request), arena, &access)) {}
+        error(auth::expand(method, text_of(request), arena, &access)) {}
   wire::Arena arena;
   auth::Access access;
   const wire::DecodeError error;
@@ -174,6 +176,18 @@ Authorizer::Denial Authorizer::check_also(Call& call, plugin::Buffer request) {
   pending->may_wait = false;
   decide(std::move(pending));
   return result;
+}
+
+bool Authorizer::has_rights_for(const Call& call, api::MethodId method, const plugin::Buffer& request) const {
+  // An identity shows that the leader has enabled authentication, which this member has yet to apply.
+  if (!parts_.state.auth.enabled()) return call.caller().identity == nullptr;
+  const Expanded expanded(parts_.env.options, call, method, request);
+  return expanded.error == wire::DecodeError::kNone && !check(call, expanded.access);
+}
+
+bool Authorizer::would_allow(const Call& call, const plugin::Buffer& request) {
+  return has_rights_for(call, call.method_id(), request) &&
+         !ask_plugins(call, call.method_id(), Expanded(parts_.env.options, call, request).access);
 }
 
 void Authorizer::decide(std::unique_ptr<Pending> pending) {

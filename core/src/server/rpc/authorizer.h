@@ -63,6 +63,10 @@ class Authorizer {
   }
   // For an admitted call that turns out to touch more: those keys that `request` would.
   Denial check_also(Call& call, plugin::Buffer request);
+  // Returns whether the caller's roles would allow another request. It asks no plugin, and is not audited.
+  bool has_rights_for(const Call& call, api::MethodId method, const plugin::Buffer& request) const;
+  // The same for another request of the call's method, which the plugins must allow, too.
+  bool would_allow(const Call& call, const plugin::Buffer& request);
   // Whether a stream that is reading these keys may go on.
   Denial check_read(Call& call, std::string_view key, std::string_view range_end);
   // Denies, with Unavailable, a client's stream whose login had another password than its user has now.

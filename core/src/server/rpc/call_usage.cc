@@ -116,6 +116,8 @@ void classify(api::MethodId method, std::string_view request, CallUsage* out) {
       return set(Kind::kRead);
     case Id::kLeaseLeases:
       return set(Kind::kList);
+    case Id::kInspectUsage:
+      return set(Kind::kList, last_field(request, 1));
     case Id::kV2Read:
       return set(Kind::kList, v2::outline(request).path);
     case Id::kV2Watch:
@@ -163,7 +165,6 @@ void classify(api::MethodId method, std::string_view request, CallUsage* out) {
     case Id::kV2Statistics:
     case Id::kStandbyStatus:
     case Id::kStandbyPromote:
-    case Id::kInspectUsage:
     case Id::kInspectMember:
     case Id::kInspectLoad:
       return;  // They are unlimited.

@@ -79,7 +79,16 @@ void usage(ServiceContext& context, Ref<UnaryCall> call) {
     api::UsageResponse response{.header = &header, .total = &total};
     for (const mvcc::Usage::Entry& entry : found.entries)
       response.entries.push_back(entries, to_message(entry.name, entry.is_key, entry.sums));
-    context.quotas().describe(prefix, entries, &response.quotas);
+    wire::Repeated<api::QuotaUsage> quotas;
+    context.quotas().describe(prefix, entries, &quotas);
+    for (const api::QuotaUsage& quota : quotas) {
+      // A quota that encloses the prefix has the sums of other keys, too.
+      if (quota.prefix.starts_with(prefix) ||
+          context.authorizer().would_allow(*call,
+                                           wire::encode_to_buffer(api::UsageRequest{.prefix = quota.prefix})))
+        response.quotas.push_back(entries, quota);
+    }
+    call->usage().scanned_keys += found.total.keys;
     call->reply(wire::encode_to_buffer(response));
   };
   context.store().usage(query, std::move(respond), std::move(wanted));

@@ -11,11 +11,23 @@ using plugin::Ref;
 // A promotion reads all of the data on both clusters.
 constexpr uint64_t kProxyTimeoutNs = uint64_t{3600} * 1'000'000'000;
 
+// A standby raises the fence, and reads and writes any key for its clients.
+bool may_be_standby(ServiceContext& context, const Call& call) {
+  constexpr std::string_view kAll("\0", 1);
+  const api::AlarmRequest fence{.action = api::AlarmRequest::AlarmAction::kActivate,
+                                .alarm = api::AlarmType::kCorrupt};
+  const api::DeleteRangeRequest all_keys{.key = kAll, .range_end = kAll, .prev_kv = true};
+  const Authorizer& authorizer = context.authorizer();
+  return authorizer.has_rights_for(call, api::MethodId::kMaintenanceAlarm, wire::encode_to_buffer(fence)) &&
+         authorizer.has_rights_for(call, api::MethodId::kKVDeleteRange, wire::encode_to_buffer(all_keys));
+}
+
 void send_status(ServiceContext& context, UnaryCall& call, const std::vector<std::string>& blockers) {
   wire::Arena arena;
   const api::ResponseHeader header = context.make_header(context.store().revision());
   api::StandbyResponse response{.header = &header};
   context.standby().describe(arena, &response);
+  response.lacks_rights = !may_be_standby(context, call);
   for (const std::string& blocker : blockers) response.blockers.push_back(arena, blocker);
   call.reply(wire::encode_to_buffer(response));
 }

@@ -121,14 +121,9 @@ void Follower::connect() {
   // The last watch's entries decide where this one starts.
   if (proposed_entries_ != 0) return attempt_.after(kMillisecond, [this] { connect(); });
   start_ = {session_.revision(), static_cast<int64_t>(session_.replicated.store().keys())};
-  session_.source.call<api::AuthRoleListResponse>(
-      MethodId::kAuthRoleList, api::AuthRoleListRequest(),
-      attempt_.guard([this](const api::RpcError& error, const api::AuthRoleListResponse&) {
-        if (error == api::rpc_error(api::Error::kPermissionDenied) ||
-            error == api::rpc_error(api::Error::kUserNotFound))
-          return restart("the standby's user lacks the role root on the source; set --standby-user");
-        error.ok() ? check_revision() : restart(error.text);
-      }));
+  check_rights(session_.source, attempt_.guard([this](const api::RpcError& error) {
+    error.ok() ? check_revision() : restart(error.text);
+  }));
 }
 
 void Follower::check_revision() {

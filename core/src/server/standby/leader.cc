@@ -130,6 +130,7 @@ void Leader::check_source(const Shared& request) {
         if (error.ok() && source.role != name_of(StandbyRole::kNone) &&
             source.role != name_of(StandbyRole::kPrimary))
           request->blockers.emplace_back("the source is a standby itself; promote it first");
+        if (source.lacks_rights) request->blockers.emplace_back(kLacksRights);
         if (source.has_v2_keys)
           request->blockers.emplace_back("the source has keys of the v2 API, which a standby does not copy");
         check_clients(request);

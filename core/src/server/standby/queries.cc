@@ -89,6 +89,28 @@ void read_header(SourceClient& source, SourceClient::Done<api::ResponseHeader> d
         });
 }
 
+void check_rights(SourceClient& source, UniqueFunction<void(const api::RpcError&)> done) {
+  const auto is_denial = [](const api::RpcError& error) {
+    return error == api::rpc_error(api::Error::kPermissionDenied) ||
+           error == api::rpc_error(api::Error::kUserNotFound);
+  };
+  // Where there are no built-in roles, only root may list the roles. Elsewhere the source itself judges.
+  source.call<api::AuthRoleListResponse>(
+      MethodId::kAuthRoleList, api::AuthRoleListRequest(),
+      [&source, is_denial, done = std::move(done)](const api::RpcError& error,
+                                                   const api::AuthRoleListResponse&) mutable {
+        if (!error.ok()) return done(is_denial(error) ? api::untranslated(kLacksRights) : error);
+        source.call<api::StandbyResponse>(
+            MethodId::kStandbyStatus, api::StandbyStatusRequest(),
+            [is_denial, done = std::move(done)](const api::RpcError& failure,
+                                                const api::StandbyResponse& status) mutable {
+              if (is_denial(failure) || status.lacks_rights) return done(api::untranslated(kLacksRights));
+              // etcd, and a proxy in front of it, refuse the method in their own ways.
+              done(failure.grpc_code == api::GrpcCode::kUnavailable ? failure : api::RpcError());
+            });
+      });
+}
+
 void read_state(SourceClient& source, SourceClient::Done<SourceState> done) {
   read_header(source, [&source, done = std::move(done)](const api::RpcError& error,
                                                         const api::ResponseHeader& header) mutable {

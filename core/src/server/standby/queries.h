@@ -16,6 +16,13 @@ namespace quorate::server::standby {
 void read_header(SourceClient& source, SourceClient::Done<api::ResponseHeader> done,
                  uint64_t timeout_ns = SourceClient::kAdaptiveTimeout);
 
+inline constexpr std::string_view kLacksRights =
+    "the standby's user needs the role quorate:standby and readwrite on all keys of the source, or root if "
+    "that is "
+    "etcd or Quorate 0.10; grant them, or set --standby-user";
+// Fails with that text if the source would refuse something that a standby or its promotion needs.
+void check_rights(SourceClient& source, UniqueFunction<void(const api::RpcError&)> done);
+
 struct SourceState {
   int64_t revision = 0;
   std::vector<Alarms::Alarm> alarms{};

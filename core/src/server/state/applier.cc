@@ -285,6 +285,7 @@ bool Applier::denied(const EntryView& entry, Outcome* out) const {
                  auth::check(state_.auth, state_.lessor, known ? &identity : nullptr, access)) {
     out->error = api::rpc_error(*error);
   }
+  QUORATE_ASSERT(access.roles == auth::kNoRole, "a release without built-in roles applies an entry alike");
   return out->error.has_value();
 }
 
