@@ -151,7 +151,9 @@ class Member {
     auth.bcrypt_threads = config_.bcrypt_threads;
     auth.plugins = parts_.plugins.auth();
     auth.log = parts_.log;
-    if (!config_.values.text("audit-log").empty()) auth.audit_log = &parts_.audit_log;
+    if (!config_.audit.output.empty()) auth.audit_log = &parts_.audit_log;
+    auth.audits_reads = config_.audit.has_reads;
+    auth.audits_results = config_.audit.has_results;
     auth_ = HostAuthBackend::make(executor_.get(), auth);
   }
 

@@ -78,11 +78,11 @@ Status plan_listeners(Prepared* parts) {
 }
 
 Status open_audit_log(Prepared* parts) {
-  const std::string& path = parts->config.values.text("audit-log");
+  const std::string& path = parts->config.audit.output;
   if (path.empty() || (parts->config.check_only && awaits_new_folder(parts->config, path))) return {};
   const Status status = parts->config.check_only
                             ? check_places({.outputs = {path}})
-                            : parts->audit_log.open(path, parts->log->named("host/audit"));
+                            : parts->audit_log.open(parts->config.audit, parts->log->named("host/audit"));
   return status.ok() ? Status() : Status(status.code(), std::string("--audit-log: ") + status.text());
 }
 

@@ -392,6 +392,8 @@ class Backend final : public HostAuthBackend {
   }
 
   bool audits() const override { return options_.audit_log != nullptr; }
+  bool audits_reads() const override { return options_.audits_reads; }
+  bool audits_results() const override { return options_.audits_results; }
 
   void audit(std::string_view record) override {
     if (audits()) options_.audit_log->write(record);

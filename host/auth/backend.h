@@ -32,7 +32,9 @@ struct AuthBackendOptions {
   uint64_t plugin_timeout_ns = 5'000'000'000;
   size_t token_cache_bytes = 16u << 20;
   AuditLog* audit_log = nullptr;  // borrowed; null: none
-  LogSink* log = nullptr;         // borrowed; null: a plugin that blocks the loop is not logged
+  bool audits_reads = true;
+  bool audits_results = false;
+  LogSink* log = nullptr;  // borrowed; null: a plugin that blocks the loop is not logged
 };
 
 class HostAuthBackend : public AuthBackend {

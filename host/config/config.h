@@ -9,6 +9,7 @@
 #include "host/config/config_urls.h"
 #include "host/config/container.h"
 #include "host/config/flags_parse.h"
+#include "host/log/audit_log.h"
 #include "host/log/log.h"
 #include "quorate/options.h"
 #include "quorate/plugin/transport.h"
@@ -34,6 +35,7 @@ struct Config {
   SocketAddress
       peer_source;  // that other members are dialled from; empty without the gate SetMemberLocalAddr
   LogOptions log;
+  AuditOptions audit;
   std::string config_file;    // where `values` come from, if not from flags
   std::string plugins_file;   // --plugins
   bool check_only = false;    // --check-config

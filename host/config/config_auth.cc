@@ -66,6 +66,31 @@ std::string find_demand_for_logins(const Environment& environment) {
   return {};
 }
 
+Status read_audit(Config* config) {
+  const FlagValues& values = config->values;
+  AuditOptions& audit = config->audit;
+  audit.output = values.text("audit-log");
+  audit.has_reads = values.boolean("audit-log-reads");
+  audit.has_results = values.boolean("audit-log-results");
+  const auto refuse = [&](const char* flag, const std::string& why) {
+    return Status(plugin::Code::kInvalid, values.where(flag) + ": " + why);
+  };
+  if (audit.has_results && audit.output.empty())
+    return refuse("audit-log-results", "there is no audit log; set --audit-log");
+  const std::string& rotation = values.text("audit-log-rotation");
+  if (rotation.empty()) return {};
+  // A rotation renames the path.
+  if (audit.output.empty() || audit.is_stream() || audit.output.starts_with("/dev/"))
+    return refuse("audit-log-rotation", "only a file can be rotated; give --audit-log one");
+  std::vector<std::string> ignored;
+  if (const Status s = parse_rotation(rotation, &audit.rotation.emplace(), &ignored); !s.ok())
+    return refuse("audit-log-rotation", s.text());
+  for (const std::string& key : ignored)
+    config->notices.push_back(
+        {Notice::Level::kWarn, "key is without effect", {{"key", key}, {"at", "--audit-log-rotation"}}});
+  return {};
+}
+
 }  // namespace
 
 uint32_t bcrypt_cost(const Config& config) {
@@ -74,6 +99,7 @@ uint32_t bcrypt_cost(const Config& config) {
 }
 
 Status read_auth(Config* config) {
+  if (Status s = read_audit(config); !s.ok()) return s;
   const FlagValues& values = config->values;
   TokenFlag token;
   if (Status s = parse_token_flag(values.text("auth-token"), &token); !s.ok())

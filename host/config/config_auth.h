@@ -6,7 +6,7 @@
 
 namespace quorate::host {
 
-// Checks the flags, and sets config->node.auth_token_ttl_ns.
+// Checks the flags, and sets config->audit and config->node.auth_token_ttl_ns.
 plugin::Status read_auth(Config* config);
 
 // Sets config->root_password and what follows it. The variables count beside --config-file too, and

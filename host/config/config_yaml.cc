@@ -77,7 +77,8 @@ bool drops_a_value(const YAML::Node& ignored, const YAML::Node& used) {
 bool is_unset_by_empty(const FlagRow& row) {
   if (row.type == FlagType::kUrls) return true;
   // A template's empty key must not turn off a protection that is set beside the file.
-  for (const char* key : {"client-crl-file", "peer-crl-file", "audit-log", "limits-file"})
+  for (const char* key :
+       {"client-crl-file", "peer-crl-file", "audit-log", "audit-log-rotation", "limits-file"})
     if (std::string_view(row.name) == key) return true;
   for (const char* key : {"auth-token", "initial-cluster-state", "metrics", "v2-deprecation"})
     if (std::string_view(row.name) == key) return true;

@@ -272,7 +272,7 @@ const std::vector<FlagRow> kFlags = {
     {kGeneral, "config-file", kText, "", kHonoured,
      "A YAML file. Other flags and variables are then ignored with a warning, except --plugins, "
      "--check-config "
-     "and those of a restore or a standby. The revocation lists, --audit-log and --limits-file count unless "
+     "and those of a restore or a standby. The revocation lists, --audit-log* and --limits-file count unless "
      "the file sets them. An ignored security setting that differs from the file refuses the start.",
      "", ""},
     {kGeneral, "version", kBool, "false", kHonoured, "Print the version and exit.", "", ""},
@@ -328,7 +328,13 @@ const std::vector<FlagRow> kFlags = {
      "when in doubt, and for a promotion.",
      "", ""},
     {kQuorate, "audit-log", kText, "", kHonoured,
-     "A file for the audit log, reopened on SIGHUP. Empty: no audit log."},
+     "A file for the audit log, reopened on SIGHUP, or stdout or stderr. Empty: no audit log."},
+    {kQuorate, "audit-log-results", kBool, "false", kHonoured,
+     "Give each write a second audit record, with its result and its revision."},
+    {kQuorate, "audit-log-reads", kBool, "true", kHonoured,
+     "Give allowed reads, watches, lease renewals and status calls an audit record."},
+    {kQuorate, "audit-log-rotation", kText, "", kHonoured,
+     "Rotate the audit log's file, by JSON like that of --log-rotation-config-json. Empty: never."},
     {kQuorate, "limits-file", kText, "", kHonoured,
      "A TOML file of limits for callers and quotas for prefixes, reloaded when it changes. Empty: no "
      "limits."},

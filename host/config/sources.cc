@@ -12,11 +12,12 @@ using plugin::Status;
 
 // etcd ignores every flag beside the file. These have no YAML key, or are protections.
 bool counts_beside_file(std::string_view flag) {
-  constexpr std::string_view kCounting[] = {"config-file",     "plugins",       "check-config",
-                                            "restore-from",    "bump-revision", "mark-compacted",
-                                            "skip-hash-check", "audit-log",     "client-crl-file",
-                                            "peer-crl-file",   "limits-file",   "found-with-majority"};
-  return flag.starts_with("standby-") || std::ranges::count(kCounting, flag) != 0;
+  constexpr std::string_view kCounting[] = {
+      "config-file",   "plugins",        "check-config",       "restore-from",
+      "bump-revision", "mark-compacted", "skip-hash-check",    "client-crl-file",
+      "peer-crl-file", "limits-file",    "found-with-majority"};
+  return flag.starts_with("standby-") || flag.starts_with("audit-log") ||
+         std::ranges::count(kCounting, flag) != 0;
 }
 
 size_t flag_of_variable(const std::string& name) {
@@ -63,7 +64,8 @@ Status check_ignored_protections(const CommandLine& line, const Environment& env
 Status check_prefixes(const Environment& environment, const FlagValues& values) {
   for (size_t i = 0; i < kFlags.size(); ++i) {
     const std::string_view flag = kFlags[i].name;
-    if (values.at(i).given() || !(is_protection(kFlags[i]) || flag == "audit-log" || flag == "limits-file"))
+    if (values.at(i).given() ||
+        !(is_protection(kFlags[i]) || flag.starts_with("audit-log") || flag == "limits-file"))
       continue;
     const std::string right = env_name(kFlags[i]);
     const std::string wrong =

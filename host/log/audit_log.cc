@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <chrono>
@@ -24,6 +25,13 @@ std::string line_of(std::string_view record) {
   std::string line = "{\"ts\":\"" + timestamp(static_cast<uint64_t>(now.count())) + "\"";
   if (record.size() > 2) line.append(",").append(record.substr(1, record.size() - 2));
   return line.append("}\n");
+}
+
+Status open_target(const AuditOptions& options, std::unique_ptr<LogTarget>* out) {
+  if (options.is_stream())
+    return LogTarget::duplicate(options.output == "stdout" ? STDOUT_FILENO : STDERR_FILENO, options.output,
+                                out);
+  return LogTarget::file(options.output, kFileMode, options.rotation ? &*options.rotation : nullptr, out);
 }
 
 // Whole lines that are written at once.
@@ -49,7 +57,7 @@ struct AuditLog::State {
   plugin::Ref<plugin::Log> log;  // null after close()
 
   // The thread's own.
-  std::string path;
+  AuditOptions options;
   std::unique_ptr<LogTarget> file;
   uint64_t unreported = 0;  // dropped records that no line has counted yet
   bool is_failing = false;
@@ -95,7 +103,7 @@ struct AuditLog::State {
 
   void reopen_file() {
     std::unique_ptr<LogTarget> opened;
-    const Status status = LogTarget::file(path, kFileMode, nullptr, &opened);
+    const Status status = open_target(options, &opened);
     if (status.ok())
       file = std::move(opened);
     else
@@ -103,7 +111,7 @@ struct AuditLog::State {
   }
 
   void log_error(std::string_view message, const std::string& error) {
-    const std::string fields = json_fields({{"path", path}, {"error", error}});
+    const std::string fields = json_fields({{"path", options.output}, {"error", error}});
     const std::lock_guard lock(mutex);
     if (log) log->write(LogLevel::kError, {message.data(), message.size()}, {fields.data(), fields.size()});
   }
@@ -113,10 +121,10 @@ AuditLog::AuditLog(size_t max_queued_bytes) : state_(std::make_shared<State>()) 
   state_->max_queued_bytes = max_queued_bytes;
 }
 
-Status AuditLog::open(const std::string& path, plugin::Ref<plugin::Log> log) {
-  if (Status s = LogTarget::file(path, kFileMode, nullptr, &state_->file); !s.ok()) return s;
+Status AuditLog::open(const AuditOptions& options, plugin::Ref<plugin::Log> log) {
+  if (Status s = open_target(options, &state_->file); !s.ok()) return s;
   const std::lock_guard lock(state_->mutex);
-  state_->path = path;
+  state_->options = options;
   state_->log = std::move(log);
   std::thread([state = state_] { state->run(); }).detach();
   state_->is_running = true;

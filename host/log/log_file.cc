@@ -130,6 +130,7 @@ void LogTarget::rotate() {
   std::filesystem::path path(path_);
   std::string old = (path.parent_path() / path.stem()).string() + "-" + time_for_name(rotation_->local_time) +
                     path.extension().string();
+  if (access(old.c_str(), F_OK) == 0) return;  // The last rotation was in this millisecond.
   // Somebody may have moved the file away, or deleted it to make room: the next one is begun all the same.
   if (rename(path_.c_str(), old.c_str()) != 0 && errno != ENOENT) return;  // goes on in the old file
   int before = fd_;

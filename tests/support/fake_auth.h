@@ -22,6 +22,7 @@ class FakeAuth final : public AuthBackend {
   std::function<bool(std::string_view method, std::span<const KeyAccess>)> denies;
   std::function<void(const CallerDetails&, std::string_view method)> sees_caller;  // if `denies` is set
   bool keeps_records = false;
+  bool keeps_reads = true, keeps_results = false;
   std::vector<std::string> records;
   uint64_t delay_ns = 1'000'000;  // of each result
   uint64_t checks = 0;            // of passwords against hashes
@@ -64,6 +65,8 @@ class FakeAuth final : public AuthBackend {
   }
   uint64_t policy_version() override { return policy; }
   bool audits() const override { return keeps_records; }
+  bool audits_reads() const override { return keeps_reads; }
+  bool audits_results() const override { return keeps_results; }
   void audit(std::string_view record) override { records.emplace_back(record); }
 
  private:

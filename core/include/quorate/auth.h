@@ -98,6 +98,9 @@ class AuthBackend {
 
   // ---- The audit log
   virtual bool audits() const { return false; }
+  // If it audits: whether allowed reads get a record, and whether a write gets a second one with its result.
+  virtual bool audits_reads() const { return true; }
+  virtual bool audits_results() const { return false; }
   // `record` is one JSON object. The host adds the time, and writes it as a line.
   virtual void audit(std::string_view /*record*/) {}
 };

@@ -491,7 +491,7 @@ TEST(AuditLog, CountsWhatASlowReaderMisses) {
   ASSERT_EQ(mkfifo((dir / "pipe").c_str(), 0600), 0);
   const int reader = open((dir / "pipe").c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
   AuditLog log(8192);
-  ASSERT_TRUE(log.open(dir / "pipe", nullptr).ok());
+  ASSERT_TRUE(log.open({.output = dir / "pipe"}, nullptr).ok());
   constexpr uint64_t kRecords = 20000;
   for (uint64_t i = 0; i < kRecords; ++i) log.write(R"({"user":"ann"})");
   std::string text;
@@ -521,7 +521,7 @@ TEST(AuditLog, CountsWhatItCouldNotWrite) {
   const auto errors = plugin::make<quorate::test::LogLines>();
   std::filesystem::create_symlink("/dev/full", dir / "audit");
   AuditLog log;
-  ASSERT_TRUE(log.open(dir / "audit", errors).ok());
+  ASSERT_TRUE(log.open({.output = dir / "audit"}, errors).ok());
   log.write(R"({"n":1})");
   ASSERT_TRUE(wait_until(Millis(20000), [&] { return !errors->lines().empty(); }));
   EXPECT_NE(errors->lines()[0].find("cannot write the audit log"), std::string::npos);

@@ -180,7 +180,7 @@ class Top(MemberTest):
         for step in ("user add root:r", "user grant-role root root", "auth enable",
                      f"--user=root:r member add absent --peer-urls=http://127.0.0.1:{self.member.port}"):
             self.ctl(*step.split(" "))
-        self.assertIn("root's certificate", self.ctl("--user=root:r", "--command-timeout=2s", "top"))
+        self.assertIn("use a certificate", self.ctl("--user=root:r", "--command-timeout=2s", "top"))
 
     def test_says_that_etcd_lacks_the_call(self):
         with Member("etcd") as etcd:

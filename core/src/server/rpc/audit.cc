@@ -5,9 +5,11 @@
 
 #include "api/ids.h"
 #include "quorate/plugin/base64.h"
+#include "server/rpc/request_limits.h"
 #include "server/rpc/service_context.h"
 #include "telemetry/log.h"
 #include "v2/request.h"
+#include "v2/response.h"
 #include "wire/primitive.h"
 
 namespace quorate::server {
@@ -134,81 +136,95 @@ void as_v2(std::string_view bytes, Record* out) {
 
 void no_details(std::string_view, Record*) {}
 
+enum class Effect : uint8_t {
+  kRead,         // Also watches, renewals and status calls. Its record can be left out if it is allowed.
+  kWrite,        // It has a log entry, and so a result.
+  kReadOrWrite,  // The request decides.
+  kOther,        // Other administration, and calls whose steps have records of their own.
+};
+
 struct Audited {
   Id id;
+  Effect effect;
   void (&add_details)(std::string_view request, Record* out);
 };
 
 constexpr Audited kAudited[] = {
-    {Id::kKVRange, no_details},
-    {Id::kKVRangeStream, no_details},
-    {Id::kKVPut, no_details},
-    {Id::kKVDeleteRange, no_details},
-    {Id::kKVTxn, no_details},
-    {Id::kKVCompact, as<api::CompactionRequest>},
-    {Id::kWatch, no_details},
-    {Id::kLeaseGrant, as<api::LeaseGrantRequest>},
-    {Id::kLeaseRevoke, no_details},
-    {Id::kLeaseKeepAlive, no_details},
-    {Id::kLeaseTimeToLive, as<api::LeaseTimeToLiveRequest>},
-    {Id::kLeaseLeases, no_details},
-    {Id::kClusterMemberAdd, as<api::MemberAddRequest>},
-    {Id::kClusterMemberRemove, as<api::MemberRemoveRequest>},
-    {Id::kClusterMemberUpdate, as<api::MemberUpdateRequest>},
-    {Id::kClusterMemberList, no_details},
-    {Id::kClusterMemberPromote, as<api::MemberPromoteRequest>},
-    {Id::kMaintenanceAlarm, as<api::AlarmRequest>},
-    {Id::kMaintenanceStatus, no_details},
-    {Id::kMaintenanceDefragment, no_details},
-    {Id::kMaintenanceHash, no_details},
-    {Id::kMaintenanceHashKV, as<api::HashKVRequest>},
-    {Id::kMaintenanceSnapshot, no_details},
-    {Id::kMaintenanceMoveLeader, as<api::MoveLeaderRequest>},
-    {Id::kMaintenanceDowngrade, as<api::DowngradeRequest>},
-    {Id::kAuthEnable, no_details},
-    {Id::kAuthDisable, no_details},
-    {Id::kAuthStatus, no_details},
-    {Id::kAuthenticate, no_details},
-    {Id::kAuthUserAdd, as<api::AuthUserAddRequest>},
-    {Id::kAuthUserGet, no_details},
-    {Id::kAuthUserList, no_details},
-    {Id::kAuthUserDelete, no_details},
-    {Id::kAuthUserChangePassword, no_details},
-    {Id::kAuthUserGrantRole, no_details},
-    {Id::kAuthUserRevokeRole, no_details},
-    {Id::kAuthRoleAdd, no_details},
-    {Id::kAuthRoleGet, no_details},
-    {Id::kAuthRoleList, no_details},
-    {Id::kAuthRoleDelete, no_details},
-    {Id::kAuthRoleGrantPermission, no_details},
-    {Id::kAuthRoleRevokePermission, no_details},
-    {Id::kLock, as<api::LockRequest>},
-    {Id::kLockUnlock, as<api::UnlockRequest>},
-    {Id::kElectionCampaign, as<api::CampaignRequest>},
-    {Id::kElectionProclaim, as<api::ProclaimRequest>},
-    {Id::kElectionLeader, as<api::LeaderRequest>},
-    {Id::kElectionObserve, as<api::LeaderRequest>},
-    {Id::kElectionResign, as<api::ResignRequest>},
-    {Id::kHealthCheck, no_details},
-    {Id::kHealthList, no_details},
-    {Id::kHealthWatch, no_details},
-    {Id::kV2Read, no_details},
-    {Id::kV2Write, as_v2},
-    {Id::kV2Watch, no_details},
-    {Id::kV2Statistics, no_details},
-    {Id::kStandbyStatus, no_details},
-    {Id::kStandbyPromote, no_details},
-    {Id::kInspectUsage, no_details},
-    {Id::kInspectMember, no_details},
-    {Id::kInspectLoad, no_details},
+    {Id::kKVRange, Effect::kRead, no_details},
+    {Id::kKVRangeStream, Effect::kRead, no_details},
+    {Id::kKVPut, Effect::kWrite, no_details},
+    {Id::kKVDeleteRange, Effect::kWrite, no_details},
+    {Id::kKVTxn, Effect::kReadOrWrite, no_details},
+    {Id::kKVCompact, Effect::kWrite, as<api::CompactionRequest>},
+    {Id::kWatch, Effect::kRead, no_details},
+    {Id::kLeaseGrant, Effect::kWrite, as<api::LeaseGrantRequest>},
+    {Id::kLeaseRevoke, Effect::kWrite, no_details},
+    {Id::kLeaseKeepAlive, Effect::kRead, no_details},
+    {Id::kLeaseTimeToLive, Effect::kRead, as<api::LeaseTimeToLiveRequest>},
+    {Id::kLeaseLeases, Effect::kRead, no_details},
+    {Id::kClusterMemberAdd, Effect::kOther, as<api::MemberAddRequest>},
+    {Id::kClusterMemberRemove, Effect::kOther, as<api::MemberRemoveRequest>},
+    {Id::kClusterMemberUpdate, Effect::kOther, as<api::MemberUpdateRequest>},
+    {Id::kClusterMemberList, Effect::kRead, no_details},
+    {Id::kClusterMemberPromote, Effect::kOther, as<api::MemberPromoteRequest>},
+    {Id::kMaintenanceAlarm, Effect::kReadOrWrite, as<api::AlarmRequest>},
+    {Id::kMaintenanceStatus, Effect::kRead, no_details},
+    {Id::kMaintenanceDefragment, Effect::kOther, no_details},
+    {Id::kMaintenanceHash, Effect::kOther, no_details},
+    {Id::kMaintenanceHashKV, Effect::kOther, as<api::HashKVRequest>},
+    {Id::kMaintenanceSnapshot, Effect::kOther, no_details},
+    {Id::kMaintenanceMoveLeader, Effect::kOther, as<api::MoveLeaderRequest>},
+    {Id::kMaintenanceDowngrade, Effect::kOther, as<api::DowngradeRequest>},
+    {Id::kAuthEnable, Effect::kWrite, no_details},
+    {Id::kAuthDisable, Effect::kWrite, no_details},
+    {Id::kAuthStatus, Effect::kRead, no_details},
+    {Id::kAuthenticate, Effect::kOther, no_details},
+    {Id::kAuthUserAdd, Effect::kWrite, as<api::AuthUserAddRequest>},
+    {Id::kAuthUserGet, Effect::kOther, no_details},
+    {Id::kAuthUserList, Effect::kOther, no_details},
+    {Id::kAuthUserDelete, Effect::kWrite, no_details},
+    {Id::kAuthUserChangePassword, Effect::kWrite, no_details},
+    {Id::kAuthUserGrantRole, Effect::kWrite, no_details},
+    {Id::kAuthUserRevokeRole, Effect::kWrite, no_details},
+    {Id::kAuthRoleAdd, Effect::kWrite, no_details},
+    {Id::kAuthRoleGet, Effect::kOther, no_details},
+    {Id::kAuthRoleList, Effect::kOther, no_details},
+    {Id::kAuthRoleDelete, Effect::kWrite, no_details},
+    {Id::kAuthRoleGrantPermission, Effect::kWrite, no_details},
+    {Id::kAuthRoleRevokePermission, Effect::kWrite, no_details},
+    {Id::kLock, Effect::kOther, as<api::LockRequest>},
+    {Id::kLockUnlock, Effect::kOther, as<api::UnlockRequest>},
+    {Id::kElectionCampaign, Effect::kOther, as<api::CampaignRequest>},
+    {Id::kElectionProclaim, Effect::kOther, as<api::ProclaimRequest>},
+    {Id::kElectionLeader, Effect::kRead, as<api::LeaderRequest>},
+    {Id::kElectionObserve, Effect::kRead, as<api::LeaderRequest>},
+    {Id::kElectionResign, Effect::kOther, as<api::ResignRequest>},
+    {Id::kHealthCheck, Effect::kRead, no_details},
+    {Id::kHealthList, Effect::kRead, no_details},
+    {Id::kHealthWatch, Effect::kRead, no_details},
+    {Id::kV2Read, Effect::kRead, no_details},
+    {Id::kV2Write, Effect::kWrite, as_v2},
+    {Id::kV2Watch, Effect::kRead, no_details},
+    {Id::kV2Statistics, Effect::kRead, no_details},
+    {Id::kStandbyStatus, Effect::kRead, no_details},
+    {Id::kStandbyPromote, Effect::kOther, no_details},
+    {Id::kInspectUsage, Effect::kRead, no_details},
+    {Id::kInspectMember, Effect::kRead, no_details},
+    {Id::kInspectLoad, Effect::kRead, no_details},
 };
 static_assert(api::lists_every_method(kAudited), "each method needs a row, in the order of MethodId");
 
 const Audited& audited(const Call& call) { return kAudited[static_cast<size_t>(call.method_id())]; }
 
-// Who, from where, which method, and the decision. `method`: how the principal was established.
-Record begin_record(const Call& call, const Principal& principal, std::string_view method,
-                    const Denial& denial) {
+Effect effect_of(const Call& call, const auth::Access& access) {
+  if (audited(call).effect != Effect::kReadOrWrite) return audited(call).effect;
+  const bool writes =
+      access.level == auth::Level::kRoot || std::ranges::any_of(access.keys, &KeyAccess::write);
+  return writes ? Effect::kWrite : Effect::kRead;
+}
+
+// Who, from where, and which method. `method`: how the principal was established.
+Record begin_record(const Call& call, const Principal& principal, std::string_view method) {
   const Caller& caller = call.caller();
   Record record;
   record.add_bytes("user", principal.name);
@@ -220,24 +236,29 @@ Record begin_record(const Call& call, const Principal& principal, std::string_vi
   if (caller.origin != Caller::Origin::kClient)
     record.add({"origin", caller.is_forwarded() ? "proxied" : "internal"});
   record.add({"method", call.method().path});
-  record.add({"allowed", !denial});
-  if (denial) record.add({"error", denial->text});
   return record;
 }
 
-}  // namespace
-
-void audit_request(AuthBackend& backend, const Call& call, std::string_view request,
-                   const auth::Access& access, const Denial& denial) {
+Record begin_record(const Call& call) {
   const auth::Identity anonymous;
   const auth::Identity& who = call.caller().identity ? *call.caller().identity : anonymous;
-  Record head = begin_record(call, who.principal, who.method, denial);
+  return begin_record(call, who.principal, who.method);
+}
+
+void add_decision(const Denial& denial, Record* out) {
+  out->add({"allowed", !denial});
+  if (denial) out->add({"error", denial->text});
+}
+
+// Completes the record with what the request names. If that needs more than `max_parts` records, the rest of
+// the keys is only counted.
+void write_records(AuthBackend& backend, const Call& call, std::string_view request,
+                   const auth::Access& access, Record head, size_t max_parts) {
   head.add_present("target-user", access.user);
   head.add_present("target-role", access.role);
   audited(call).add_details(request, &head);
-  // Anybody can send a request that is denied, so it gets one record at most.
   const size_t keys = access.keys.size(), leases = access.leases.size();
-  const size_t parts = denial ? 1 : (std::max({keys, leases, size_t{1}}) - 1) / kMaxKeys + 1;
+  const size_t parts = std::min(max_parts, (std::max({keys, leases, size_t{1}}) - 1) / kMaxKeys + 1);
   if (keys > parts * kMaxKeys) head.add({"keys-omitted", keys - parts * kMaxKeys});
   for (size_t part = 0; part < parts; ++part) {
     Record record = head;
@@ -252,8 +273,66 @@ void audit_request(AuthBackend& backend, const Call& call, std::string_view requ
   }
 }
 
+// A result is one record, so that only one names its revision.
+void write_result(UnaryCall& call, Record head) {
+  call.set_awaits_audit(false);
+  const std::string_view request(call.message().chars(), call.message().size());
+  wire::Arena arena(max_decoded_bytes(call.context().options(), call.caller()));
+  auth::Access access;
+  (void)auth::expand(call.method_id(), request, arena, &access);  // a malformed request names nothing
+  write_records(*call.context().auth_backend(), call, request, access, std::move(head), 1);
+}
+
+}  // namespace
+
+void audit_request(AuthBackend& backend, const Call& call, std::string_view request,
+                   const auth::Access& access, const Denial& denial) {
+  if (!denial && !backend.audits_reads() && effect_of(call, access) == Effect::kRead) return;
+  Record head = begin_record(call);
+  add_decision(denial, &head);
+  // Anybody can send a request that is denied, so it gets one record at most.
+  write_records(backend, call, request, access, std::move(head), denial ? 1 : SIZE_MAX);
+}
+
 void audit_login(AuthBackend& backend, const Call& call, const Principal& principal, const Denial& denial) {
-  backend.audit(begin_record(call, principal, "password", denial).close());
+  Record record = begin_record(call, principal, "password");
+  add_decision(denial, &record);
+  backend.audit(record.close());
+}
+
+void expect_result(Call& call, const auth::Access& access) {
+  const AuthBackend* backend = call.context().auth_backend();
+  if (backend == nullptr || !backend->audits_results() || effect_of(call, access) != Effect::kWrite) return;
+  call.remember_remote();
+  call.set_awaits_audit(true);
+}
+
+void audit_outcome(UnaryCall& call, const Outcome& outcome) {
+  Record head = begin_record(call);
+  if (outcome.error) {
+    // A member gives up on an entry with Unavailable, although the cluster may still commit it.
+    const bool is_unknown = outcome.revision == 0 && outcome.error->grpc_code == api::GrpcCode::kUnavailable;
+    head.add({"result", is_unknown ? "unknown" : "failed"});
+    head.add({"error", outcome.error->text});
+  } else if (outcome.v2 && !outcome.v2->ok()) {
+    head.add({"result", "failed"});
+    head.add({"error", "HTTP status " + std::to_string(outcome.v2->status)});  // its body may quote values
+  } else {
+    head.add({"result", "ok"});
+    if (call.method_id() == Id::kKVTxn) head.add({"succeeded", outcome.txn.succeeded});
+    if (outcome.lease_id != 0) head.add({"granted-lease", hex(outcome.lease_id)});
+  }
+  if (outcome.changed_keys) head.add({"mod-revision", outcome.revision});
+  write_result(call, std::move(head));
+}
+
+void audit_unproposed(UnaryCall& call, const api::RpcError& result) {
+  if (result.ok() || call.stage() == Call::Stage::kProxied) return;
+  Record head = begin_record(call);
+  head.add({"result", "failed"});
+  head.add(
+      {"error", result.text.empty() ? "the client has cancelled the call" : std::string_view(result.text)});
+  write_result(call, std::move(head));
 }
 
 }  // namespace quorate::server

@@ -239,6 +239,7 @@ void Authorizer::conclude(Pending& pending, const auth::Access& access, Denial d
   if (denial && !pending.token_denial && *denial == api::rpc_error(Error::kInvalidAuthToken))
     warn(call, "refused an auth token", "it is unknown or has expired, or its user's password was changed");
   if (denial || pending.audits_allowed) audit(call, text_of(pending.request), access, denial);
+  if (!denial && pending.is_admission && pending.audits_allowed) expect_result(call, access);
   if (!denial && pending.is_admission) call.context().recheck().on_allowed(call);
   pending.done({std::move(denial)});
 }

@@ -4,6 +4,7 @@
 
 #include "flow/account.h"
 #include "quorate/plugin/transport_intake.h"
+#include "server/rpc/audit.h"
 #include "server/rpc/pieces.h"
 #include "server/rpc/service_context.h"
 
@@ -70,7 +71,7 @@ void Call::end(const api::RpcError& result) {
   }
   if (DeadlineHook::is_linked()) DeadlineHook::unlink();
   if (OpenHook::is_linked()) OpenHook::unlink();
-  ended_now();
+  ended_now(result);
   if (extras_.exists()) extras_->flow.release();
   if (stays_open_ && connection_ != nullptr) flow::account_of(connection_)->keep_calls(-1);
   context_.calls().on_ended();
@@ -164,6 +165,7 @@ void UnaryCall::on_message(plugin::Buffer message) noexcept {
 void UnaryCall::on_outcome(Outcome& outcome) {
   auto answer = std::move(answer_);
   quota_hold_.release();
+  if (awaits_audit()) audit_outcome(*this, outcome);  // also if the client has hung up
   if (ended()) return;
   if (outcome.error && outcome.revision == 0) ++context().metrics().failed_proposals;  // it was not applied
   if (outcome.error) {
@@ -239,12 +241,13 @@ void UnaryCall::take_long(std::shared_ptr<void> work) {
   work_ = std::move(work);
 }
 
-void UnaryCall::ended_now() {
+void UnaryCall::ended_now(const api::RpcError& result) {
   more_ = nullptr;
   work_ = nullptr;
   const Answer* const response = std::exchange(response_, nullptr);
   if (!dispatched_) return;
   if (!answer_) quota_hold_.release();
+  if (awaits_audit() && !answer_) audit_unproposed(*this, result);
   if (answer_) ++context().metrics().failed_proposals;  // timed out or cancelled
   const std::string_view user = user_of(caller());
   // A limit's delay is no slowness of the member.

@@ -111,6 +111,9 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   // Whether StreamRecheck verifies its token.
   bool is_rechecked() const { return is_rechecked_; }
   void set_rechecked() { is_rechecked_ = true; }
+  // Whether it is a write whose result the audit log has yet to get.
+  bool awaits_audit() const { return awaits_audit_; }
+  void set_awaits_audit(bool awaits) { awaits_audit_ = awaits; }
 
   void on_headers(plugin::View<plugin::Header>) noexcept override {}
   void on_half_close() noexcept override {}
@@ -127,7 +130,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   // From now on the server's own time limit counts, too: as in etcd, once the request is there.
   void limit_time();
   // The client went away, or finish() was called. Last chance to let go of what the call holds.
-  virtual void ended_now() {}
+  virtual void ended_now(const api::RpcError& /*result*/) {}
   Lazy<CallExtras>& extras() { return extras_; }
   // It is not going to end by itself, and leaves its place among the client's calls to another.
   void stay_open();
@@ -152,6 +155,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   bool require_leader_ : 1 = false;
   bool stays_open_ : 1 = false;  // as the connection's account was told
   bool is_rechecked_ : 1 = false;
+  bool awaits_audit_ : 1 = false;
   bool ended_ : 1 = false;
   Stage stage_ : 2 = Stage::kWaiting;
 };
@@ -200,7 +204,7 @@ class UnaryCall final : public Call {
 
  private:
   void on_sent(uint64_t bytes) override { usage_.response_bytes += bytes; }
-  void ended_now() override;
+  void ended_now(const api::RpcError& result) override;
   uint64_t request_size() const override { return message_.size(); }
   void pass_on(const plugin::Buffer& shared, uint64_t sent);
 

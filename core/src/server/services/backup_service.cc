@@ -168,7 +168,7 @@ class SnapshotCall final : public ServerStreamCall {
 
   void log(LogLevel level, std::string_view text) { log_at(context().runtime().log, level, text); }
 
-  void ended_now() override {
+  void ended_now(const api::RpcError&) override {
     job_.reset();  // releases the engine's view
     if (stall_timer_ != 0) context().runtime().executor->cancel(std::exchange(stall_timer_, 0));
   }

@@ -476,7 +476,7 @@ class ObserveCall final : public ServerStreamCall {
       error.ok() ? look() : finish(api::untranslated(error.text));
     });
   }
-  void ended_now() override {
+  void ended_now(const api::RpcError&) override {
     telling_ = nullptr;
     if (const auto asked = std::exchange(asked_, {})) asked->cancel();
   }

@@ -33,7 +33,7 @@ class RangeStreamCall final : public ServerStreamCall {
   void on_sent(uint64_t bytes) override {
     if (usage_) usage_->response_bytes += bytes;
   }
-  void ended_now() override {
+  void ended_now(const api::RpcError&) override {
     source_.close();
     if (!usage_) return;
     usage_->scanned_keys = static_cast<uint64_t>(source_.sent());

@@ -51,7 +51,7 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
   }
 
  private:
-  ~WatchCall() override { ended_now(); }
+  ~WatchCall() override { ended_now({}); }
 
   v2::Watchers& watchers() { return context().v2().watchers(); }
 
@@ -122,7 +122,7 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
   }
 
   void on_sent(uint64_t) override {}  // events are counted with their path
-  void ended_now() override {
+  void ended_now(const api::RpcError&) override {
     if (!std::exchange(is_watching_, false)) return;
     watchers().remove(this);
     context().load().close_watch(request_.path, owner_);

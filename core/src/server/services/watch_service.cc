@@ -131,7 +131,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
 
  private:
   void on_sent(uint64_t) override {}  // on_events() knows the key
-  void ended_now() override {
+  void ended_now(const api::RpcError&) override {
     stream_.reset();
     output().release_memory();
   }

@@ -213,18 +213,23 @@ void Forwarder::send(const Shared& forward) {
     return check_at_source(forward);
   ++forwarded_calls_;
   forward->revision = parts_.state.store().revision();
-  source_->call_raw(
-      {.method = call.method().id,
-       .request = call.message(),
-       .deadline_ns = forward->deadline_ns,
-       .is_wanted = [forward] { return !forward->call->ended(); }},
-      [this, forward](const api::RpcError& error, bool was_sent, const plugin::Buffer& response) {
-        if (error.ok()) return on_response(forward, response);
-        if (error == api::rpc_error(api::Error::kCorrupt)) return on_refused(forward);
-        const bool is_repeatable = !was_sent || is_lease_query(*forward->call);
-        if (is_repeatable && !state().follows()) return send(forward);
-        forward->call->finish(error);
-      });
+  // The result of a write that the source may apply is the source's to record.
+  const bool awaits_audit = call.awaits_audit();
+  call.set_awaits_audit(false);
+  source_->call_raw({.method = call.method().id,
+                     .request = call.message(),
+                     .deadline_ns = forward->deadline_ns,
+                     .is_wanted = [forward] { return !forward->call->ended(); }},
+                    [this, forward, awaits_audit](const api::RpcError& error, bool was_sent,
+                                                  const plugin::Buffer& response) {
+                      if (error.ok()) return on_response(forward, response);
+                      const bool is_fenced = error == api::rpc_error(api::Error::kCorrupt);
+                      if (is_fenced || !was_sent) forward->call->set_awaits_audit(awaits_audit);
+                      if (is_fenced) return on_refused(forward);
+                      const bool is_repeatable = !was_sent || is_lease_query(*forward->call);
+                      if (is_repeatable && !state().follows()) return send(forward);
+                      forward->call->finish(error);
+                    });
 }
 
 void Forwarder::check_at_source(const Shared& forward) {

@@ -199,6 +199,7 @@ bool Applier::resolve(const mvcc::KeyVersion& version, mvcc::Record record) {
 
 std::span<const mvcc::Event> Applier::apply(Index index, Term term, const plugin::Buffer& data, bool answer,
                                             uint64_t now_ns, Outcome* out) {
+  const int64_t before = state_.store.revision();
   auto events = state_.store.apply(index, term, [&](mvcc::Apply& apply) {
     // Nonsense in the log is refused on every member alike, and changes nothing.
     if (auto entry = decode_entry(data)) {
@@ -209,6 +210,7 @@ std::span<const mvcc::Event> Applier::apply(Index index, Term term, const plugin
   });
   deciding_.clear();
   out->revision = state_.store.revision();
+  out->changed_keys = out->revision != before;
   return events;
 }
 
@@ -577,8 +579,10 @@ Applier::Progress Applier::apply_slice(Index index, Term term, const plugin::Buf
   deciding_.clear();
   if (progress != Progress::kDone) return progress;
   sliced_.reset();
+  const int64_t before = state_.store.revision();  // the slices' changes are not published yet
   on_events(state_.store.apply(index, term, [](mvcc::Apply&) {}));
   out->revision = state_.store.revision();
+  out->changed_keys = out->revision != before;
   return progress;
 }
 

@@ -38,8 +38,9 @@ namespace quorate::server {
 // What a client that waits for the entry is told.
 struct Outcome {
   std::optional<api::RpcError> error;
-  int64_t revision = 0;  // of the store after the entry
-  OpOutcome op;          // of a put or a delete
+  int64_t revision = 0;       // of the store after the entry
+  bool changed_keys = false;  // and so made that revision
+  OpOutcome op;               // of a put or a delete
   TxnOutcome txn;
   int64_t lease_id = 0;
   int64_t lease_ttl = 0;
