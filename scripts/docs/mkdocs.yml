@@ -69,6 +69,10 @@ nav:
           - docs/operate/tls.md
           - docs/operate/certificates.md
           - docs/operate/security.md
+          - docs/operate/roles.md
+          - docs/operate/access-in-git.md
+          - docs/operate/tenants.md
+          - docs/operate/audit.md
           - docs/operate/single-sign-on.md
       - Change:
           - docs/operate/upgrading.md

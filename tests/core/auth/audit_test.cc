@@ -61,6 +61,34 @@ TEST_F(Audit, NamesMembersAlarmsRevisionsAndLocks) {
                R"("action":"ACTIVATE","alarm":"NOSPACE","target-member":"ef")");
 }
 
+TEST_F(Audit, LeavesOutOnlyAllowedReadsOnRequest) {
+  const std::string user = user_with_role("user");
+  rig.member(member).auth->keeps_reads = false;
+  const api::RangeRequest range{.key = "k"};
+  const api::PutRequest write{.key = "k"};
+  api::RequestOp reads, writes;
+  reads.set_request_range(&range);
+  writes.set_request_put(&write);
+  EXPECT_EQ(record_of(Id::kKVRange, range), "");
+  EXPECT_EQ(record_of(Id::kKVTxn, api::TxnRequest{.success = {&reads, 1}}), "");
+  EXPECT_EQ(record_of(Id::kLeaseKeepAlive, api::LeaseKeepAliveRequest{.ID = 1}), "");
+  EXPECT_EQ(record_of(Id::kMaintenanceStatus, api::StatusRequest()), "");
+  EXPECT_EQ(record_of(Id::kMaintenanceAlarm, api::AlarmRequest()), "");
+  EXPECT_EQ(watch(root, "k"), "");
+  EXPECT_TRUE(records().empty());
+
+  EXPECT_EQ(get(user, "k"), kDenied);
+  (void)login("user");
+  EXPECT_EQ(records().size(), 2u);
+  EXPECT_NE(record_of(Id::kKVTxn, api::TxnRequest{.success = {&reads, 1}, .failure = {&writes, 1}}), "");
+  EXPECT_NE(record_of(Id::kMaintenanceAlarm, api::AlarmRequest{api::AlarmRequest::AlarmAction::kDeactivate}),
+            "");
+  EXPECT_NE(record_of(Id::kMaintenanceSnapshot, api::SnapshotRequest()), "");
+  EXPECT_NE(record_of(Id::kAuthUserList, api::AuthUserListRequest()), "");
+  EXPECT_NE(record_of(Id::kLeaseGrant, api::LeaseGrantRequest{.TTL = 60}), "");
+  EXPECT_NE(record_of(Id::kLock, api::LockRequest{.name = "job"}), "");
+}
+
 TEST_F(Audit, TellsAllKeysApart) {
   EXPECT_PRED2(has, record_of(Id::kKVPut, api::PutRequest{.key = "\xfe"}), R"("key-base64":"/g==")");
   EXPECT_PRED2(has, record_of(Id::kKVPut, api::PutRequest{.key = "\xff"}), R"("key-base64":"/w==")");

@@ -141,6 +141,9 @@ class StoreRun {
     rig_.start_all();
     if (!rig_.run_until_ready()) throw std::runtime_error("the cluster does not start\n" + rig_.logs());
     member_ = (rig_.leader() + 1) % rig_.size();
+    // It encloses the main prefix, and forbidden keys.
+    rig_.member(member_).node->set_limits(
+        {.quotas = {{.prefix = std::string(RequestGenerator::kMainPrefix.substr(0, 1)), .keys = 1'000'000}}});
     enable_auth();
     if (as_root) user_ = root_;
   }
@@ -151,6 +154,7 @@ class StoreRun {
     write_secrets();
     for (int i = 0; i < kSteps; ++i) {
       if (dice_.below(8) == 0) write_secrets();
+      if (i % 25 == 0) ask_for_usage();
       step(generator_.next());
     }
     close_watches();
@@ -165,6 +169,16 @@ class StoreRun {
     const Exchange& last = seen_.back();
     if (!last.error.empty() && root_may_repeat(last.request))
       call(root_, GeneratedRequest::of(last.request.method->full_name(), *last.request.message));
+  }
+
+  void ask_for_usage() {
+    const std::string main(RequestGenerator::kMainPrefix);
+    for (const std::string& prefix : {main, main.substr(0, 1), std::string()}) {
+      quoratepb::UsageRequest request;
+      request.set_prefix(prefix);
+      request.set_since_revision(1);
+      seen_.push_back(call(user_, GeneratedRequest::of("quoratepb.Inspect.Usage", request)));
+    }
   }
 
   // Root repeats the refused requests whose effect is the same in both stores, so that there are compactions,
@@ -377,7 +391,7 @@ TEST(Secrecy, TheUserIsBothServedAndRefused) {
     }
   }
   for (const char* method :
-       {"Range", "RangeStream", "Txn", "Put", "DeleteRange", "Watch", "LeaseTimeToLive"}) {
+       {"Range", "RangeStream", "Txn", "Put", "DeleteRange", "Watch", "LeaseTimeToLive", "Usage"}) {
     EXPECT_GT(served[method], 0) << method << " never returned a key";
     EXPECT_GT(refused[method], 0) << method << " was never refused";
   }

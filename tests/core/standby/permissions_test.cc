@@ -57,6 +57,68 @@ TEST_F(StandbyPermissions, ARevocationOnTheSourceRefusesTheNextWriteAndNoOtherUs
   EXPECT_TRUE(copy_lags());
 }
 
+// The standby logs in as a user who has no more than the manual gives it.
+class StandbyRights : public Standby {
+ protected:
+  void SetUp() override {
+    Standby::SetUp();
+    enable_auth();
+    change(MethodId::kAuthUserAdd, api::AuthUserAddRequest{.name = "dr", .password = kPassword});
+    for (size_t i = kStandby; i < kMembers; ++i) {
+      rig.member(i).options.standby.user = "dr";
+      rig.member(i).options.standby.password = kPassword;
+    }
+  }
+  template <typename Request>
+  void change(MethodId method, const Request& request) {
+    ask<api::AuthEnableResponse>(kSource, method, request);
+    ASSERT_EQ(error, "");
+  }
+  void give(std::string_view user, std::string_view role, api::Permission::Type type) {
+    ask<api::AuthEnableResponse>(kSource, MethodId::kAuthRoleAdd, api::AuthRoleAddRequest{.name = role});
+    const api::Permission all{.permType = type, .key = kAll, .range_end = kAll};
+    change(MethodId::kAuthRoleGrantPermission,
+           api::AuthRoleGrantPermissionRequest{.name = role, .perm = &all});
+    change(MethodId::kAuthUserGrantRole, api::AuthUserGrantRoleRequest{.user = user, .role = role});
+  }
+  static constexpr std::string_view kPassword = "secret";
+};
+
+TEST_F(StandbyRights, TheBuiltInRoleIsEnoughToFollowForwardAndFence) {
+  give("dr", "quorate:standby", api::Permission::Type::kReadWrite);
+  start_standby();
+  const int64_t revision = put(kStandby, "k1", "v", grant(kStandby, 3600), "app");
+  ASSERT_NE(revision, 0) << error;
+  compact(kStandby, revision);
+  EXPECT_EQ(error, "");
+  change(MethodId::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "copied"});
+  ASSERT_TRUE(wait([&] { return replica(kStandby).state().auth.roles().contains("copied"); }));
+  ASSERT_EQ(promote({.ignore_clients = true}), "");
+  EXPECT_TRUE(replica(leader(kSource)).state().alarms.is_sealed());
+  EXPECT_NE(put(kStandby, "k2"), 0) << error;
+}
+
+TEST_F(StandbyRights, AMissingRightShowsBeforeThePromotion) {
+  // Each role may list the roles and read all keys, and so could follow for a while.
+  give("dr", "quorate:backup", api::Permission::Type::kRead);
+  const std::string seed = snapshot();
+  for (size_t i = kStandby; i < kMembers; ++i) ASSERT_TRUE(rig.restore(i, seed).ok() && rig.start(i).ok());
+  ASSERT_TRUE(rig.run_until_ready());
+  const auto expect_refusal = [&] {
+    rig.time.run_for(5 * kSecond);
+    EXPECT_TRUE(has(check(), "needs the role quorate:standby and readwrite on all keys"));
+  };
+  expect_refusal();
+  give("dr", "quorate:monitor", api::Permission::Type::kReadWrite);
+  expect_refusal();
+  change(MethodId::kAuthUserRevokeRole,
+         api::AuthUserRevokeRoleRequest{.name = "dr", .role = "quorate:monitor"});
+  give("dr", "quorate:standby", api::Permission::Type::kRead);
+  expect_refusal();
+  give("dr", "quorate:standby", api::Permission::Type::kReadWrite);
+  EXPECT_TRUE(wait([&] { return state().compared_revision != 0; }));
+}
+
 TEST_F(StandbyPermissions, ABatchGivesEachCallerItsOwnDecision) {
   change(MethodId::kAuthUserRevokeRole, api::AuthUserRevokeRoleRequest{.name = "app", .role = "app"});
   std::vector<plugin::Ref<RemoteCall>> calls(20);

@@ -252,6 +252,56 @@ TEST_F(MixedUpgrade, EachVersionMakesTheChangesOfMembersThatTheOtherAsksFor) {
   }
 }
 
+// The older release may deny what a role unlocks, but neither may allow more.
+TEST_F(MixedUpgrade, ABuiltInRoleGainsNoRightBesideTheOtherVersion) {
+  ASSERT_NO_FATAL_FAILURE(restart(0, true));
+  enable_auth(cluster_[0]);
+  std::map<std::string, std::string> tokens;
+  for (const std::string name : {"monitor", "operator", "backup", "standby"}) {
+    call_text(cluster_[0], "RoleAdd", "name: 'quorate:" + name + "'");
+    add_user(cluster_[0], name, "quorate:" + name);
+    tokens[name] = log_in(cluster_[0], name, password_of(name));
+  }
+  struct Probe {
+    std::string method, request;
+    std::set<std::string> allowed;
+  };
+  const Probe probes[] = {{"Put", "key: 'k'", {}},
+                          {"Range", "key: 'k'", {}},
+                          {"UserGrantRole", "user: 'operator' role: 'root'", {}},
+                          {"MemberRemove", "ID: 1", {}},
+                          {"Alarm", "action: ACTIVATE memberID: 1 alarm: NOSPACE", {}},
+                          {"Alarm", "action: DEACTIVATE memberID: 1 alarm: NOSPACE", {"operator"}},
+                          {"Alarm", "action: DEACTIVATE memberID: 1 alarm: CORRUPT", {"standby"}},
+                          {"Compact", "revision: 1000000", {"operator", "standby"}},
+                          {"Defragment", "", {"operator"}},
+                          {"HashKV", "", {"operator", "standby"}},
+                          {"UserList", "", {"monitor", "operator"}}};
+  for (const size_t leader : {0, 1}) {
+    ASSERT_EQ(cluster_.move_leader(leader), "") << cluster_.log();
+    for (size_t i = 0; i < kMembers; ++i) {
+      for (const auto& [name, token] : tokens) {
+        for (const Probe& probe : probes) {
+          SCOPED_TRACE(probe.method + " as " + name + " at " + cluster_.name(i) + ", led by " +
+                       cluster_.name(leader));
+          const std::string result = try_as(token, cluster_[i], probe.method, probe.request);
+          const bool is_denied = result.find("permission denied") != std::string::npos;
+          EXPECT_TRUE(is_denied || probe.allowed.contains(name)) << result;
+          EXPECT_TRUE(!is_denied || !probe.allowed.contains(name) || i != 0 || leader != 0);
+        }
+      }
+    }
+  }
+  ASSERT_TRUE(cluster_.caught_up());
+  std::set<uint32_t> hashes;
+  for (size_t i = 0; i < kMembers; ++i) {
+    hashes.insert(call<api::HashResponse>(cluster_[i], "Hash", api::HashRequest()).hash());
+    EXPECT_EQ(call_text(cluster_[i], "Alarm", ""), "");
+  }
+  EXPECT_EQ(hashes.size(), 1U);
+  set_default_token("");
+}
+
 TEST_F(MixedUpgrade, EachVersionTransfersLeadershipToAPreferredMemberOfTheOther) {
   for (const size_t i : {0, 1}) {
     cluster_[i].setup().flags.push_back("--leader-priority=" + std::to_string(8 + i));

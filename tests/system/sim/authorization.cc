@@ -21,6 +21,11 @@ int64_t revision_of(RemoteCall& call) {
   return call.reply<Response>(arena).header->revision;
 }
 
+// No member has that ID.
+api::AlarmRequest disarm(api::AlarmType type) {
+  return {.action = api::AlarmRequest::AlarmAction::kDeactivate, .memberID = 1, .alarm = type};
+}
+
 void close(plugin::Ref<RemoteCall>& call) {
   if (call && !call->ended) call->cancel();
   call = nullptr;
@@ -79,7 +84,7 @@ void Authorization::administer(Id method, const Request& request, Step then, Ste
     if (stopped_) return;
     // The response to every change is a header alone.
     if (call.ok()) admin_revision_ = revision_of<api::AuthEnableResponse>(call);
-    if (call.ok() || call.text == "etcdserver: user name already exists") return (this->*then)();
+    if (call.ok() || call.text.ends_with(" name already exists")) return (this->*then)();
     later(100 * kMillisecond, otherwise);
   });
 }
@@ -102,19 +107,31 @@ void Authorization::enable() {
 void Authorization::add_user() {
   if (accounts_ == 0) revocation_.next_user();
   if (current_ && current_ != ended_) close(current_->watch);
-  constexpr uint32_t kRights[] = {kRead, kWrite, kRead | kWrite, kRead | kWrite | kRoot,
-                                  kRead | kWrite | kRoot};
+  constexpr std::pair<const char*, uint32_t> kRoles[] = {
+      {nullptr, kRead},
+      {nullptr, kWrite},
+      {nullptr, kRead | kWrite},
+      {"root", kRoot},
+      {"root", kRoot},
+      {"root", kRoot},
+      {"quorate:monitor", kListUsers},
+      {"quorate:operator", kListUsers | kCompact | kDisarmNoSpace},
+      {"quorate:backup", 0},
+      {"quorate:standby", kCompact | kLiftFence}};
+  const auto [role, rights] = kRoles[dice_.below(std::size(kRoles))];
   current_ = std::make_shared<Account>();
   current_->name = "user" + std::to_string(++accounts_);
-  current_->rights = kLogin | kRights[dice_.below(std::size(kRights))];
+  current_->role = role != nullptr ? role : current_->name;
+  current_->rights = kLogin | rights;
   administer(Id::kAuthUserAdd, api::AuthUserAddRequest{.name = current_->name, .password = "first"},
-             (current_->rights & kRoot) != 0 ? &Authorization::grant_role : &Authorization::add_role,
+             rights == kRoot ? &Authorization::grant_role : &Authorization::add_role,
              &Authorization::add_user);
 }
 
 void Authorization::add_role() {
-  administer(Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = current_->name},
-             &Authorization::grant_permission, &Authorization::add_user);
+  administer(Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = current_->role},
+             current_->role == current_->name ? &Authorization::grant_permission : &Authorization::grant_role,
+             &Authorization::add_user);
 }
 
 void Authorization::grant_permission() {
@@ -128,8 +145,8 @@ void Authorization::grant_permission() {
 }
 
 void Authorization::grant_role() {
-  const std::string role = (current_->rights & kRoot) != 0 ? "root" : current_->name;
-  administer(Id::kAuthUserGrantRole, api::AuthUserGrantRoleRequest{.user = current_->name, .role = role},
+  administer(Id::kAuthUserGrantRole,
+             api::AuthUserGrantRoleRequest{.user = current_->name, .role = current_->role},
              &Authorization::log_in, &Authorization::add_user);
 }
 
@@ -147,16 +164,14 @@ void Authorization::log_in() {
 
 void Authorization::end_account() {
   const std::string& name = current_->name;
-  const bool is_root = (current_->rights & kRoot) != 0;
   const auto end = [&](const char* ending, uint32_t rights_left, Id method, const auto& request) {
     after_end_ = {.ending = ending, .rights_left = rights_left};
     administer(method, request, &Authorization::on_ended, &Authorization::add_user);
   };
-  switch (dice_.below(is_root ? 3 : 5)) {
+  switch (dice_.below(current_->role == name ? 5 : 3)) {
     case 0:
-      return end(
-          "its role was revoked", kLogin, Id::kAuthUserRevokeRole,
-          api::AuthUserRevokeRoleRequest{.name = name, .role = is_root ? std::string_view("root") : name});
+      return end("its role was revoked", kLogin, Id::kAuthUserRevokeRole,
+                 api::AuthUserRevokeRoleRequest{.name = name, .role = current_->role});
     case 1:
       return end("it was deleted", 0, Id::kAuthUserDelete, api::AuthUserDeleteRequest{.name = name});
     case 2:
@@ -222,9 +237,9 @@ void Authorization::probe(const AccountRef& account) {
     send(member, account->token, method, request,
          [this, account, is_allowed, is_local, what, is_behind = cannot_follow(member)](RemoteCall& c) {
            // Only a call that has passed the check learns that something is missing.
-           const bool is_served = c.ok() || c.text == "etcdserver: member not found" ||
-                                  c.text == "etcdserver: key not found" ||
-                                  c.text == "etcdserver: requested lease not found";
+           const bool is_served =
+               c.ok() || c.text == "etcdserver: member not found" || c.text == "etcdserver: key not found" ||
+               c.text.ends_with("is a future revision") || c.text == "etcdserver: requested lease not found";
            const bool is_denied =
                c.code == api::GrpcCode::kPermissionDenied || c.code == api::GrpcCode::kUnauthenticated;
            if (is_served && !is_allowed) report("served without permission (" + what + ")");
@@ -239,11 +254,11 @@ void Authorization::probe(const AccountRef& account) {
   // If it is allowed, it fails for want of the key.
   const api::PutRequest put = may(write) ? api::PutRequest{.key = "k1-absent", .ignore_value = true}
                                          : api::PutRequest{.key = key, .value = "forbidden"};
-  switch (dice_.below(11)) {
+  switch (dice_.below(14)) {
     case 0:
       return call(may(read), Id::kKVRange, api::RangeRequest{.key = key});
     case 1:
-      return call((account->rights & read) != 0, Id::kKVRange,
+      return call((account->rights & read) == read, Id::kKVRange,
                   api::RangeRequest{.key = key, .serializable = true}, true);
     case 2:
       return call(may(write), Id::kKVPut, put);
@@ -272,10 +287,13 @@ void Authorization::probe(const AccountRef& account) {
     case 7:
       return call(may(kLogin), Id::kLeaseKeepAlive, api::LeaseKeepAliveRequest{.ID = -1});
     case 8:
-      return call(may(kRoot), Id::kMaintenanceAlarm,
-                  api::AlarmRequest{.action = api::AlarmRequest::AlarmAction::kDeactivate,
-                                    .memberID = 1,
-                                    .alarm = api::AlarmType::kNoSpace});
+      return call(may(kDisarmNoSpace), Id::kMaintenanceAlarm, disarm(api::AlarmType::kNoSpace));
+    case 9:
+      return call(may(kLiftFence), Id::kMaintenanceAlarm, disarm(api::AlarmType::kCorrupt));
+    case 10:
+      return call(may(kCompact), Id::kKVCompact, api::CompactionRequest{.revision = INT64_MAX});
+    case 11:
+      return call(may(kListUsers), Id::kAuthUserList, api::AuthUserListRequest());
     default:
       return call(may(kRoot), Id::kClusterMemberRemove, api::MemberRemoveRequest{.ID = 1});
   }

@@ -1,6 +1,6 @@
 // A load and an oracle for authorization. An administrator makes one account after another, with the role
-// root or with a permission on a range, and ends each in one of five ways. No name is used twice and no
-// account gains a right after its login, so the verdict needs neither the server's state nor its code:
+// root, a built-in role or a permission on a range, and ends each in one of five ways. No name is used twice
+// and no account gains a right after its login, so the verdict needs neither the server's state nor its code:
 //
 // - What an account's rights never included is not served.
 // - Nothing linearizable that begins after the end was acknowledged is served.
@@ -35,9 +35,19 @@ class Authorization {
   Happened counts;
 
  private:
-  enum Right : uint32_t { kLogin = 1, kRead = 2, kWrite = 4, kRoot = 8 };  // kRead, kWrite: within the range
+  enum Right : uint32_t {
+    kLogin = 1,
+    kRead = 2,   // within the range
+    kWrite = 4,  // the same
+    kListUsers = 8,
+    kCompact = 16,
+    kDisarmNoSpace = 32,
+    kLiftFence = 64,
+    kRoot = 255,
+  };
   struct Account {
     std::string name, token;
+    std::string role;  // its own has its name
     uint32_t rights = 0;
     // Once its end is acknowledged:
     std::string ending;

@@ -252,7 +252,8 @@ std::vector<Command> commands() {
       {"s3-cacert", kPath, "", "CA certificates that verify the S3 server"},
       {"s3-credentials-file", kPath, "", "Credentials in the AWS CLI's format, read again for each request"}}},
     {"backup run", "", 0, 0, "Store snapshots and all changes between them until interrupted",
-     "The source is Quorate, or etcd 3.5 or later. With authentication, the user needs the role root.",
+     "The source is Quorate, or etcd 3.5 or later. With authentication, the user needs the role "
+     "quorate:backup and read permission on all keys, or on etcd the role root.",
      "quoratectl backup run --to=/var/backups/quorate\n"
      "quoratectl backup run --to=s3://backups/prod --key-file=backup.key --retain=30d",
      {{"to", kPath, "", "Directory or s3://BUCKET/PREFIX to write to (required)"},
