@@ -117,6 +117,7 @@ TEST_F(AuditResults, SayWhyAWriteFailedBeforeOrAfterItWasProposed) {
 TEST_F(AuditResults, AWriteThatTimesOutIsUnknown) {
   const size_t leader = member;
   member = a_follower();
+  ASSERT_EQ(get(root, "k"), "");  // The follower knows the token.
   rig.net.block(rig.member(leader).name, rig.member(member).name);
   (void)take_results();
   EXPECT_PRED2(has, put(root, "k"), "timed out");
