@@ -1,5 +1,5 @@
 ---
-# The unit may write only to /var/lib/quorate.
+# The unit may write only to /var/lib/quorate and /var/log/quorate.
 - name: Create the directories for the data and the log
   ansible.builtin.file:
     path: "{{ item }}"

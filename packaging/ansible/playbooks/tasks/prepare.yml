@@ -31,6 +31,13 @@
   ansible.builtin.include_tasks: directories.yml
   when: quorate_steps.directories | length > 0
 
+# The check below needs it. systemd makes it only at the first start, and then gives it to the service.
+- name: Create the folder for logs
+  ansible.builtin.command:
+    argv: [install, --directory, --mode=755, /var/log/quorate]
+    creates: /var/log/quorate
+  when: quorate_steps.environment.values() | select('search', '/var/log/quorate/') | list | length > 0
+
 - name: Create the folder for the snapshot
   ansible.builtin.command:
     argv: [install, --directory, --mode=755, "{{ quorate_first_start_files.snapshot | dirname }}"]
