@@ -88,6 +88,12 @@ backup:
   claimName: ""  # an existing PersistentVolumeClaim
   # A Secret whose entry "key" encrypts the backup. Keep a copy outside this Kubernetes cluster.
   keySecretName: ""
+  # With rootPassword: a Secret whose entry "password" is for the user quorate-backup, which the pods add with the role
+  # quorate:backup. Setting it restarts the pods once. Without it, the backup's pod has root's password,
+  # and the members' TLS key.
+  passwordSecretName: ""
+  # With passwordSecretName and tls.requireClientCertificate: a Secret with the backup's own tls.crt and tls.key.
+  tlsSecretName: ""
   interval: 10s
   retain: 7d
   serviceAccountName: ""  # an existing one, for S3 credentials by a pod's identity

@@ -233,6 +233,30 @@ TEST_F(StatefulSet, ASurvivorGoesOnOnlyOnceAndOnlyIfTheMajorityIsEmpty) {
   EXPECT_TRUE(has_the_key(2));
 }
 
+TEST_F(StatefulSet, TheBackupGetsAUserThatOnlyReads) {
+  password_file_ = folder_ / "password";
+  write_text(password_file_, "pass word");
+  agent_flags_ = {"--backup-password-file=" + folder_ / "backup"};
+  ASSERT_NO_FATAL_FAILURE(create(2));  // a missing Secret holds up no member
+  ASSERT_TRUE(logs(0, "the backup's password in"));
+  write_text(folder_ / "backup", "other word\r\n");
+  const auto as_backup = [&](std::vector<std::string> words) {
+    words.emplace_back("--user=quorate-backup:other word");
+    return ctl(0, words, false);
+  };
+  ASSERT_TRUE(wait_until(kWait, [&] { return as_backup({"get", "key"}).out == "key\nkept\n"; }));
+  EXPECT_EQ(as_backup({"snapshot", "save", folder_ / "backup.db"}).code, 0);
+  EXPECT_NE(as_backup({"put", "key", "changed"}).err.find("permission denied"), std::string::npos);
+
+  // A change would end all JWTs at each restart.
+  const auto auth_status = [&] { return ctl(0, {"auth", "status"}).out; };
+  const std::string before = auth_status();
+  ASSERT_NE(before.find("AuthRevision"), std::string::npos);
+  stop_all();
+  ASSERT_NO_FATAL_FAILURE(create(3));
+  EXPECT_EQ(auth_status(), before);
+}
+
 TEST_F(StatefulSet, AMissingPermissionOrPasswordIsNamed) {
   replicas_ = 1;
   write_text(folder_ / "token", "another-token");

@@ -2,10 +2,42 @@
 app.kubernetes.io/name: {{ include "quorate.app" . }}-backup
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
+{{- define "quorate.backupFlags" -}}
+- --endpoints={{ include "quorate.endpoint" . }}
+{{- if .Values.tls.secretName }}
+- --cacert=/etc/quorate/backup/ca.crt
+{{- end }}
+{{- if .Values.backup.tlsSecretName }}
+- --cert=/etc/quorate/backup/tls.crt
+- --key=/etc/quorate/backup/tls.key
+{{- end }}
+- --user=quorate-backup
+- --password-file=/etc/quorate/backup/password
+{{- end }}
+{{- /* It leaves out the members' key, whose holder can act as a member. */}}
+{{- define "quorate.backupVolume" -}}
+- name: quorate-login
+  projected:
+    sources:
+      - secret: {name: {{ quote .Values.backup.passwordSecretName }}, items: [{key: password, path: password}]}
+      {{- with .Values.tls.secretName }}
+      - secret: {name: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
+      {{- end }}
+      {{- with .Values.backup.tlsSecretName }}
+      - secret: {name: {{ quote . }}, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
+      {{- end }}
+{{- end }}
 {{- if .Values.backup.enabled }}
 {{- $name := include "quorate.name" . }}
 {{- if eq (hasPrefix "s3://" .Values.backup.to) (not (empty .Values.backup.claimName)) }}
 {{- fail "set either backup.to to s3://BUCKET/PREFIX, or backup.claimName" }}
+{{- end }}
+{{- $hasUser := .Values.backup.passwordSecretName }}
+{{- if and $hasUser .Values.tls.requireClientCertificate (not .Values.backup.tlsSecretName) }}
+{{- fail "with tls.requireClientCertificate, backup.passwordSecretName needs backup.tlsSecretName" }}
+{{- end }}
+{{- if and .Values.backup.tlsSecretName (not (and $hasUser .Values.tls.secretName)) }}
+{{- fail "backup.tlsSecretName needs backup.passwordSecretName and tls.secretName" }}
 {{- end }}
 apiVersion: apps/v1
 kind: Deployment
@@ -41,7 +73,7 @@ spec:
             - --retain={{ .Values.backup.retain }}
             - --spool-dir=/spool
             - --metrics-addr=0.0.0.0:2382
-            {{- include "quorate.clientFlags" . | nindent 12 }}
+            {{- include (empty $hasUser | ternary "quorate.clientFlags" "quorate.backupFlags") . | nindent 12 }}
             {{- if .Values.backup.keySecretName }}
             - --key-file=/etc/quorate/key/key
             {{- end }}
@@ -74,7 +106,11 @@ spec:
             {{- if .Values.backup.keySecretName }}
             - {name: key, mountPath: /etc/quorate/key, readOnly: true}
             {{- end }}
+            {{- if $hasUser }}
+            - {name: quorate-login, mountPath: /etc/quorate/backup, readOnly: true}
+            {{- else }}
             {{- include "quorate.secretMounts" . | nindent 12 }}
+            {{- end }}
             {{- include "quorate.items" (list . .Values.backup.extraVolumeMounts) | nindent 12 }}
       volumes:
         - {name: spool, emptyDir: {}}
@@ -86,7 +122,7 @@ spec:
         - name: key
           secret: {secretName: {{ quote . }}}
         {{- end }}
-        {{- include "quorate.secretVolumes" . | nindent 8 }}
+        {{- include (empty $hasUser | ternary "quorate.secretVolumes" "quorate.backupVolume") . | nindent 8 }}
         {{- include "quorate.items" (list . .Values.backup.extraVolumes) | nindent 8 }}
 {{- if .Values.serviceMonitor.enabled }}
 ---

@@ -7,6 +7,9 @@ readinessProbe: {httpGet: {path: /readyz, port: health}, periodSeconds: 2, timeo
 {{- if and .Values.tls.requireClientCertificate (not .Values.tls.secretName) }}
 {{- fail "tls.requireClientCertificate needs tls.secretName" }}
 {{- end }}
+{{- if and .Values.backup.passwordSecretName (not .Values.rootPassword.secretName) }}
+{{- fail "backup.passwordSecretName needs rootPassword.secretName" }}
+{{- end }}
 {{- $given := list .Values.extraArgs .Values.extraEnvVars | toJson | lower | replace "_" "-" }}
 {{- $given = replace `force-new-cluster","value":"false"` "" $given }}
 {{- if and (regexMatch `force-new-cluster(=true|=t|=1)?"` $given) (gt (int .Values.replicas) 1) }}
@@ -90,6 +93,9 @@ spec:
             - --host={{ $name }}-{n}.{{ include "quorate.domain" . }}
             {{- if .Values.rootPassword.secretName }}
             - --root-password-file=/etc/quorate/root/password
+            {{- end }}
+            {{- if .Values.backup.passwordSecretName }}
+            - --backup-password-file=/etc/quorate/backup/password
             {{- end }}
             {{- with (.Values.recovery).survivor | toString | regexFind "[0-9]" }}
             - --survivor={{ . }}
@@ -180,6 +186,9 @@ spec:
               mountPath: {{ printf "/usr/local/lib/quorate/plugins/%s" (base .path) | quote }}
               readOnly: true
             {{- end }}
+            {{- if .Values.backup.passwordSecretName }}
+            - {name: quorate-backup, mountPath: /etc/quorate/backup, readOnly: true}
+            {{- end }}
             {{- include "quorate.secretMounts" . | nindent 12 }}
             {{- include "quorate.items" (list . .Values.extraVolumeMounts) | nindent 12 }}
         {{- include "quorate.items" (list . .Values.sidecars) | nindent 8 }}
@@ -192,6 +201,11 @@ spec:
         {{- end }}
         {{- if not $isPersistent }}
         - {name: data, emptyDir: {}}
+        {{- end }}
+        {{- with .Values.backup.passwordSecretName }}
+        # A member serves without it.
+        - name: quorate-backup
+          secret: {secretName: {{ quote . }}, optional: true}
         {{- end }}
         {{- include "quorate.secretVolumes" . | nindent 8 }}
         {{- include "quorate.items" (list . .Values.extraVolumes) | nindent 8 }}

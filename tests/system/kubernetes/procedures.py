@@ -246,8 +246,9 @@ class Procedures:
     def backup(self):
         self.create_claim("backups")
         self.namespace.set_secret("db-backup-key", f"--from-literal=key={secrets.token_hex(32)}")
+        self.namespace.set_secret("db-backup", f"--from-literal=password={secrets.token_hex(16)}")
         self.change(backup={"enabled": True, "claimName": "backups", "keySecretName": "db-backup-key",
-                            "interval": "2s"})
+                            "passwordSecretName": "db-backup", "interval": "2s"})
         self.kubectl("rollout", "status", f"deployment/{SET}-backup", f"--timeout={TIMEOUT}s")
         kept = self.check("starting the backup")
         revision = self.store.read()["header"]["revision"]

@@ -122,7 +122,8 @@ def install_chart(work):
     assert "retention=1000000\n" in run("helm", "template", CHART, "-f", "-", stdin="autoCompactionRetention: 1000000")
     for flags in ([], [backup + "claimName=backups", "--set=image.pullSecrets={a,b}"],
                   [values, "--set=tls.requireClientCertificate=true"],
-                  [values, backup + "to=s3://bucket/db,backup.s3SecretName=s3"]):
+                  [values, backup + "to=s3://bucket/db,backup.s3SecretName=s3"],
+                  [values, backup + "claimName=b,backup.passwordSecretName=own,backup.tlsSecretName=client"]):
         run("helm", "lint", "--strict", CHART, *flags)
         run("kubectl", "create", "--dry-run=server", "--validate=strict", "-f", "-",
             stdin=run("helm", "template", "db", CHART, "-n", "shop", *flags))

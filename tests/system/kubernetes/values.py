@@ -135,6 +135,28 @@ class Values(unittest.TestCase):
         self.assertEqual(chart.pod["serviceAccountName"], "own")
         self.assertEqual(chart.first("RoleBinding")["subjects"][0]["name"], "own")
 
+    def test_the_backup_with_its_own_user_gets_no_secret_of_the_members(self):
+        secured = {"tls": {"secretName": "tls"}, "rootPassword": {"secretName": "root"}}
+        own = {**BACKUP["backup"], "passwordSecretName": "own"}
+
+        def entries(pod):
+            self.assertFalse([volume for volume in pod["volumes"] if "secret" in volume])
+            return [f"{source['secret']['name']}/{item['key']}" for volume in pod["volumes"] if "projected" in volume
+                    for source in volume["projected"]["sources"] for item in source["secret"]["items"]]
+
+        chart = Rendered({**secured, "backup": own})
+        self.assertEqual(entries(chart.pods[2]), ["own/password", "tls/ca.crt"])
+        self.assertIn("--user=quorate-backup", chart.pods[2]["containers"][0]["command"])
+        self.assertIn("--backup-password-file=/etc/quorate/backup/password", chart.server["command"])
+        self.assertEqual(chart.set, Rendered({**secured, "backup": {**own, "enabled": False}}).set)
+        self.assertIn("--user=root", Rendered({**secured, **BACKUP}).pods[2]["containers"][0]["command"])
+
+        strict = {**secured, "tls": {"secretName": "tls", "requireClientCertificate": True}}
+        self.assertIn("needs backup.tlsSecretName", helm_template({**strict, "backup": own}).stderr)
+        self.assertIn("needs rootPassword.secretName", helm_template({"backup": own}).stderr)
+        self.assertEqual(entries(Rendered({**strict, "backup": {**own, "tlsSecretName": "client"}}).pods[2]),
+                         ["own/password", "tls/ca.crt", "client/tls.crt", "client/tls.key"])
+
     def test_probes(self):
         server = Rendered({"startupProbe": {"enabled": False}, "livenessProbe": {"tcpSocket": {"port": 2379}},
                            "readinessProbe": {"enabled": True, "periodSeconds": 7}}).server

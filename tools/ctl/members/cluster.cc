@@ -1,5 +1,8 @@
 #include "tools/ctl/members/cluster.h"
 
+#include <algorithm>
+
+#include "tools/ctl/commands.h"
 #include "tools/ctl/context.h"
 
 namespace quorate::ctl::members {
@@ -84,6 +87,34 @@ void Cluster::enable_auth(const std::string& root_password) const {
   grant.set_role("root");
   call<pb::AuthUserGrantRoleResponse>("Auth/UserGrantRole", grant);
   call<pb::AuthEnableResponse>("Auth/AuthEnable", pb::AuthEnableRequest());
+}
+
+// The role is granted last, so that a repeated call completes an interrupted one.
+bool Cluster::add_reader(const std::string& name, const std::string& password,
+                         const std::string& role_name) const {
+  pb::AuthUserAddRequest user;
+  user.set_name(name);
+  user.set_password(password);
+  if (!create<pb::AuthUserAddResponse>("Auth/UserAdd", user)) {
+    pb::AuthUserGetRequest get;
+    get.set_name(name);
+    if (std::ranges::count(call<pb::AuthUserGetResponse>("Auth/UserGet", get).roles(), role_name) != 0)
+      return false;
+  }
+  pb::AuthRoleAddRequest role;
+  role.set_name(role_name);
+  create<pb::AuthRoleAddResponse>("Auth/RoleAdd", role);
+  pb::AuthRoleGrantPermissionRequest permission;
+  permission.set_name(role_name);
+  permission.mutable_perm()->set_permtype(authpb::Permission::READ);
+  permission.mutable_perm()->set_key(std::string(kNoEnd));  // the lowest key
+  permission.mutable_perm()->set_range_end(std::string(kNoEnd));
+  call<pb::AuthRoleGrantPermissionResponse>("Auth/RoleGrantPermission", permission);
+  pb::AuthUserGrantRoleRequest grant;
+  grant.set_user(name);
+  grant.set_role(role_name);
+  call<pb::AuthUserGrantRoleResponse>("Auth/UserGrantRole", grant);
+  return true;
 }
 
 }  // namespace quorate::ctl::members

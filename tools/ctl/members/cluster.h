@@ -31,6 +31,9 @@ class Cluster {
   bool is_auth_enabled() const;
   // Gives root this password and the role root, and turns authentication on. It must be off.
   void enable_auth(const std::string& root_password) const;
+  // Gives the user a role that may read all keys, and adds both if they are missing. A user that exists keeps
+  // its password. False: it has that role already, and nothing was changed.
+  bool add_reader(const std::string& name, const std::string& password, const std::string& role_name) const;
 
  private:
   template <typename Response>

@@ -303,6 +303,14 @@ class Agent {
     for (const uint64_t member : changes.remove)
       if (log_.attempt("cannot remove the surplus member " + hex(member), [&] { cluster.remove(member); }))
         log_.info("removed the surplus member " + hex(member));
+    if (!has_backup_user_)
+      has_backup_user_ = log_.attempt("cannot add the backup's user yet", [&] { add_backup_user(cluster); });
+  }
+
+  void add_backup_user(const Cluster& cluster) {
+    const std::string password = password_in("backup-password-file", "the backup's password");
+    if (!password.empty() && cluster.add_reader("quorate-backup", password, "quorate:backup"))
+      log_.info("gave the user quorate-backup the role quorate:backup");
   }
 
   void enable_auth(const Cluster& cluster) {
@@ -358,14 +366,16 @@ class Agent {
   }
 
   // Empty if none is configured. The file is read each time, because a Secret can change.
-  std::string root_password() const {
-    const std::string& path = arguments_.text("root-password-file");
+  std::string password_in(const std::string& flag, const std::string& what) const {
+    const std::string& path = arguments_.text(flag);
     if (path.empty()) return {};
     std::string password = host::read_line_file(path).value_or("");
     if (password.empty())
-      throw Failure(kError, "the root password in " + path + " is empty or unreadable; check the Secret");
+      throw Failure(kError, what + " in " + path + " is empty or unreadable; check the Secret");
     return password;
   }
+
+  std::string root_password() const { return password_in("root-password-file", "the root password"); }
 
   client::Options options(std::vector<std::string> endpoints) const {
     client::Options options{.endpoints = std::move(endpoints), .request_timeout = std::max(timeout(), 5s)};
@@ -405,6 +415,7 @@ class Agent {
   const ServerFlags flags_{arguments_.operands};
   const bool is_survivor_ = arguments_.given("survivor") && arguments_.integer("survivor") == ordinal_;
   uint64_t round_ = 0;
+  bool has_backup_user_ = false;
   std::optional<Cluster> own_member_;
   AgentLog log_{"pod-agent"};
   std::mutex mutex_;
@@ -432,6 +443,7 @@ Command agent_command() {
        {"host", kString, "", "Host name of each pod, with {n} for its ordinal (required)"},
        {"volume", kPath, "/var/lib/quorate", "Where the pod's volume is mounted"},
        {"root-password-file", kPath, "", "Keep authentication on, and log in as root with this password"},
+       {"backup-password-file", kPath, "", "Add the user quorate-backup with this password and the role quorate:backup"},
        {"leader-priorities", kString, "", "The --leader-priority of each pod, by ordinal, such as 9,5,0"},
        {"survivor", kInt, "", "Once, if a majority has lost its volumes: go on from the pod with this ordinal"},
        {"listen-ip", kString, "0.0.0.0", "Address to listen at"},
