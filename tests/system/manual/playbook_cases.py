@@ -60,7 +60,8 @@ class Case(unittest.TestCase):
         return Machine(version="0.8.0", package_kind="deb", has_group=True, state="active", is_enabled=True,
                        unit_values=unit, running_values={**unit, **values}, own_values=values, effective=dict(values),
                        digests={file: digest(content) for file, content in files.items()}, has_data=True,
-                       public_texts={file: content.decode() for file, content in files.items() if ".cr" in file})
+                       public_texts={file: content.decode() for file, content in files.items()
+                                     if ".cr" in file or file == "limits.toml"})
 
     def deployed(self, name, more_lines=""):
         """As the playbooks leave it."""

@@ -128,7 +128,7 @@ class Plans(Case):
     def test_a_file_that_was_edited_in_both_places_is_refused(self):
         self.machines["n1"].has_limits, self.machines["n1"].digests["limits.toml"] = True, "edited"
         self.assertEqual(self.plan().steps["n1"].limits, "")
-        (self.folder / "members/n1/limits.toml").write_text("[[limit]]\n")
+        (self.folder / "limits.toml").write_text("[[limit]]\n")
         self.refuses("limits.toml was edited on the machine")
         self.machines["n1"].digests["limits.toml"] = digest(b"[[limit]]\n")
         self.assertEqual(self.plan().steps["n1"].limits_record, digest(b"[[limit]]\n"))

@@ -2,6 +2,7 @@
 
 usage: playbook_stories.py "STORY..." PACKAGES WORK_FOLDER CGROUP, through scripts/soak.d/49-playbooks
 """
+import json
 import re
 import shutil
 import sys
@@ -144,13 +145,13 @@ class FirstYears(Story):
         site.set_variables(quorate_settings=self.settings, quorate_plugins='[storage]\nplugin = "storage-lmdb"\n')
         site.fails("would not start.*quorate migrate")
         (site.files / "inventory/variables.yml").write_text(variables)
-        limits = site.files / "members/n1/limits.toml"
+        limits = site.files / "limits.toml"
         limits.write_text("[[limit]]\nuser = app\n")
         site.fails("limits.toml was not delivered")
         limits.write_text('[[limit]]\nuser = "app"\nwrites = 900\n')
         site.set_variables("quorate-backup", quorate_host_settings={"BACKUP_FLAGS": "--retian=3d"})
         site.fails("backup service has ended.*retian")
-        assert "900" in self.members[0].sh("cat /etc/quorate/member/limits.toml")
+        assert all("900" in one.sh("cat /etc/quorate/member/limits.toml") for one in self.members)
         (site.files / "inventory/variables.yml").write_text(variables)
         site.play()
         assert before == processes(self.members)
@@ -381,7 +382,64 @@ class ByHand(Story):
         self.check_kept()
 
 
-STORIES = {"first-years": FirstYears, "by-hand": ByHand}
+class NewSite(Story):
+    """A short one: a member, the backup service and a standby of this release, which has the tarball."""
+
+    STEPS = ["create", "add_a_standby", "change_limits", "promote"]
+
+    def check_without_root(self, machine, user, role):
+        assert self.site.admin(f"quoratectl user get {user}").split()[-2:] == ["Roles:", role]
+        for name in ("root-password", "client.key"):
+            secret = (self.site.files / "admin" / name).read_bytes()
+            assert all(path.read_bytes() != secret for path in machine.root.glob("etc/quorate/*/*"))
+
+    def check_backup(self):
+        revision = json.loads(self.site.admin("quoratectl put /probe 1 -w json"))["header"]["revision"]
+        restore = block("restore.md", "quoratectl backup restore").replace("41899", str(revision))
+        eventually(lambda: self.backup.sh("rm -f backup.db; " + restore))
+
+    def create(self):
+        site = self.site
+        self.members, self.backup = [site.add_machine("10.0.3.1")], site.add_machine("10.0.3.5")
+        shutil.rmtree(site.files, ignore_errors=True)
+        site.desk.sh("quoratectl setup n1=10.0.3.1 --backup=10.0.3.5")
+        (site.files / "limits.toml").write_text('[[limit]]\nuser = "app"\nwrites = 900\n')
+        site.set_variables(ansible_user="root", quorate_package=site.package("new", ".deb"),
+                           quorate_settings={"QUORATE_AUDIT_LOG": "/var/log/quorate/audit.log"})
+        site.play(DEPLOY + " -e quorate_create=main")
+        site.admin("quoratectl put /app/kept 1")
+        self.check_without_root(self.backup, "quorate-backup", "quorate:backup")
+        self.check_backup()
+
+    def add_a_standby(self):
+        site = self.site
+        self.members.append(site.add_machine("10.0.3.2"))
+        site.admin("quoratectl setup --standby=dr s1=10.0.3.2")
+        site.set_variables("s1", quorate_package=site.package("new", ".tar.gz"))
+        assert "Role: following" in site.play(DEPLOY + " -e quorate_create=dr")
+        self.check_without_root(self.members[1], "standby-dr", "quorate:standby")
+        for machine in self.members:
+            machine.sh("grep -q 900 /etc/quorate/member/limits.toml; test -s /var/log/quorate/audit.log")
+
+    def change_limits(self):
+        site, before = self.site, processes(self.members)
+        site.desk.sh("sed -i s/900/700/ quorate-cluster/limits.toml")
+        output = site.play()
+        assert output.count("-writes = 900") == output.count("+writes = 700") == 2, output
+        assert all("700" in one.sh("cat /etc/quorate/member/limits.toml") for one in self.members)
+        assert before == processes(self.members)
+
+    def promote(self):
+        site = self.site
+        site.admin("quoratectl setup --primary=dr")
+        eventually(lambda: site.admin("quoratectl standby promote --ignore-clients"))
+        site.play()
+        self.check_kept()
+        wait_for(lambda: "timeline-000002" in self.backup.sh("ls /var/lib/quorate-backup/"), "a new timeline", 180)
+        self.check_backup()
+
+
+STORIES = {"first-years": FirstYears, "by-hand": ByHand, "new-site": NewSite}
 
 
 def main(stories):

@@ -75,7 +75,8 @@ class Files(ShellTest):
         self.assertIn("out of Git", self.sh("quoratectl setup a=h b=i --client=app --backup=j"))
         self.sh("quoratectl setup --revoke=b; git init -q; git add quorate-cluster")
         self.assertEqual(self.sh("git ls-files").split(),
-                         ["quorate-cluster/.gitignore", "quorate-cluster/inventory/variables.yml"])
+                         ["quorate-cluster/.gitignore", "quorate-cluster/inventory/variables.yml",
+                          "quorate-cluster/limits.toml"])
         self.sh("rm quorate-cluster/.gitignore; quoratectl setup c=k")
         self.assertFalse((self.files / ".gitignore").exists())
 

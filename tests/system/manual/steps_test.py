@@ -10,6 +10,7 @@ import subprocess
 import unittest
 
 from deployment import ROOT, Failed, free_ports, wait_for
+from pages import printed
 from setup_test import ShellTest, commands
 
 ADMIN = "source quorate-cluster/admin/quoratectl.env\n"
@@ -197,7 +198,8 @@ class Steps(ShellTest):
         def step(beginning):
             text = re.sub(r" s[23]=\S+|,https://\S+", "", self.page("standby.md", beginning))
             return re.sub(r"\bdr\b", standby, text).replace("s1=", member + "=").replace("127.0.1.1", address)
-        self.admin(step("quoratectl setup --standby=dr"))
+        adding = step("quoratectl setup --standby=dr")
+        self.admin(adding if standby == "dr" else re.sub(".*role add.*", "", adding))
         shutil.copy(self.folder / "backup.db", self.deliver(member).folder)
         self.on(member, step("install"))
         self.eventually(step("export"), "following")
@@ -217,6 +219,92 @@ class Steps(ShellTest):
         self.fail_over("home", "n1", "127.0.0.1", source="s1")
         self.assertEqual(self.admin("quoratectl get at- --prefix --keys-only").split(), ["at-dr", "at-home"])
         self.check_data()
+
+    def start_backup(self):
+        """Runs the service from a copy of its folder, with the settings that `setup` has written."""
+        machine = self.machines.get("backup") or self.site.add("backup")
+        self.machines["backup"] = machine
+        (machine.folder / "etc/default").mkdir(parents=True, exist_ok=True)
+        shutil.copytree(self.files / "backup", machine.folder / "folder", dirs_exist_ok=True)
+        settings = machine.folder / "folder/quorate-backup.env"
+        settings.write_text(self.localize(machine, re.sub(r"--metrics-addr=[^\"]*", "--interval=1s",
+                                                          settings.read_text())))
+        unit = "set -a; . /etc/default/quorate-backup; exec $0 backup run $BACKUP_FLAGS"
+        machine.command = lambda: ["bash", "-c", self.localize(machine, unit), self.site.build / "bin/quoratectl"]
+        script = self.page("continuous-backup.md", "systemd-sysusers").partition("\n")[2]
+        self.on("backup", script.replace("-g quorate-backup", "").replace("--now", "--now --no-block"))
+
+    def back_up(self, key):
+        """Writes the key, and waits until the backup's machine has made backup.db of that revision."""
+        revision = json.loads(self.admin(f"quoratectl put {key} 1 -w json"))["header"]["revision"]
+        machine = self.machines["backup"]
+        restore = self.page("restore.md", "quoratectl backup restore").replace("41899", str(revision))
+        self.eventually(f"unset ${{!ETCDCTL_*}}; cd {machine.folder}; rm -f backup.db\n"
+                        + self.localize(machine, restore))
+
+    def check_without_root(self, name, user, role, files):
+        password, certificate, key = ((self.files / "admin" / file).read_bytes().strip()
+                                      for file in ("root-password", "client.crt", "client.key"))
+        folder = self.machines[name].folder
+        for path in (path for path in folder.rglob("*") if path.is_file()):
+            with contextlib.suppress(FileNotFoundError):  # the service still runs
+                self.assertFalse(any(secret in path.read_bytes() for secret in (password, certificate, key)), path)
+        self.assertEqual(json.loads(self.admin(f"quoratectl user get {user} -w json"))["roles"], [role])
+        files = folder / "etc/quorate" / files
+        self.fails(f"{ADMIN}ETCDCTL_CERT={files}.crt ETCDCTL_KEY={files}.key quoratectl user grant-role {user} root",
+                   "permission denied")
+
+    def test_a_backup_and_a_standby_need_no_root(self):
+        self.create("n1")
+        for page, heading in (("continuous-backup.md", "The backup service needs"),
+                              ("standby.md", "(?:A new standby|Then save)")):
+            first, *rest = (line.strip() for line in self.page(page, "quoratectl setup --").splitlines())
+            output = self.sh(f"rm -rf trial; cp -a quorate-cluster trial; {first} --dir=trial")
+            self.assertEqual(printed(output, heading).splitlines(), rest)
+        self.admin(self.page("continuous-backup.md", "quoratectl setup"))
+        self.start_backup()
+        self.back_up("first")
+        self.back_up("second")  # which only the changes have
+        self.check_without_root("backup", "quorate-backup", "quorate:backup", "backup/client")
+
+        self.admin("quoratectl del kept")
+        for file in (self.machines["backup"].folder / "backup.db", self.files / "restore.env"):
+            shutil.copy(file, self.machines["n1"].folder / "folder")
+        for beginning in ("systemctl stop", "install", "sed"):
+            self.on("n1", self.page("restore.md", beginning))
+            if beginning == "install":
+                self.eventually("quoratectl get second", "second")
+        self.check_data()
+
+        self.machines["backup"].stop()
+        self.fail_over("dr", "s1", "127.0.1.1", source="n1")
+        self.check_without_root("s1", "standby-dr", "quorate:standby", "member/standby")
+        self.admin(self.page("clusters.md", "quoratectl setup --client"))
+        # In the same destination, the agent would first wait a minute for the agent of the old cluster.
+        shutil.rmtree(self.machines["backup"].folder / "var/lib/quorate-backup")
+        self.start_backup()
+        self.back_up("promoted")
+        self.check_data()
+
+    def test_running_services_give_up_root(self):
+        self.create("n1")
+        for page in ("continuous-backup.md", "standby.md"):  # as up to 0.10.0
+            script = re.sub(r".*quoratectl role .*| s[23]=\S+", "", self.page(page, "quoratectl setup --"))
+            self.admin(re.sub(r"quorate:\w+", "root", script))
+        self.start_backup()
+        shutil.copy(self.folder / "backup.db", self.deliver("s1").folder)
+        self.on("s1", self.page("standby.md", "install"))
+        standby = f"export ETCDCTL_ENDPOINTS=https://127.0.1.1:{self.port}\n"
+        self.eventually(standby + "quoratectl standby status", "following")
+        self.back_up("before")
+        for role in ("backup", "standby"):
+            self.admin(self.page("upgrading.md", f"quoratectl role add quorate:{role}"))
+        self.check_without_root("backup", "quorate-backup", "quorate:backup", "backup/client")
+        self.check_without_root("s1", "standby-dr", "quorate:standby", "member/standby")
+        self.eventually(standby + "quoratectl user get standby-dr", "Roles: quorate:standby\n")
+        self.eventually(standby + "quoratectl put forwarded 1")
+        self.back_up("after")
+        self.eventually(standby + "quoratectl get after", "after")
 
 
 if __name__ == "__main__":

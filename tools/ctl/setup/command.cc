@@ -166,6 +166,7 @@ int run(const Arguments& arguments) {
     print_line({"Created a new cluster in ", path,
                 ". Keep that folder safe: it has the CAs' keys. Its .gitignore keeps all keys out of Git."});
   explain_withdrawn_password(directory.withdraw_root_password());
+  explain_limits(directory, update_limits(directory.path(), record));
   switch (action) {
     case Action::kAdd:
       add(directory, arguments, is_new);
@@ -210,8 +211,8 @@ Command command() {
       kAnyNumber,
       "Write the certificates and settings of a secured cluster",
       "The first call writes a folder for each member, the administrator and Prometheus. Later calls add to "
-      "them, renew or revoke. Every call, also one without arguments, updates the alert rules and the "
-      "inventory for Ansible. It only "
+      "them, renew or revoke. Every call, also one without arguments, updates the alert rules, the "
+      "inventory for Ansible, and the members' copies of limits.toml. It only "
       "writes files, and prints what to copy or change where.",
       "quoratectl setup n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n"
       "quoratectl setup --client=app\n"

@@ -12,6 +12,7 @@
 #include "tools/ctl/private_files.h"
 #include "tools/ctl/setup/files.h"
 #include "tools/ctl/setup/inventory.h"
+#include "tools/ctl/setup/limits.h"
 #include "tools/ctl/text.h"
 
 namespace quorate::ctl::setup {
@@ -24,15 +25,13 @@ constexpr char kGitIgnore[] =
 !/.gitignore
 !/inventory/
 /inventory/hosts.yml
+!/limits.toml
 )";
 
 namespace fs = std::filesystem;
 
 constexpr char kRecordFile[] = "ca/setup.json";
 constexpr char kPrimariesFile[] = "primary-history";
-constexpr char kLimits[] =
-    "# Limits for callers, and quotas for prefixes: docs/operate/load.md. The member reloads this file.\n"
-    "# [[limit]]\n# user = \"app\"\n# writes = 1000\n";
 
 // Those of `record.further_names` that are for the member `name` alone, or with "", for all members.
 void add_further_names(const Record& record, const std::string& name, std::vector<std::string>* hosts) {
@@ -153,7 +152,7 @@ bool Directory::write_folder(Holder& holder) {
   if (holder.gets_root_password()) files[kRootPasswordFile] = record_.root_password + "\n";
   if (holder.is_member()) {
     files["revoked.crl"] = authorities_.revocation_lists();
-    files["limits.toml"] = kLimits;
+    files.merge(first_limits(path_));
   }
   if (holder.is_backup()) files["backup.key"] = backup_key();
   write_files(staging_of(folder), files);

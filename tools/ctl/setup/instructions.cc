@@ -40,10 +40,20 @@ void print_user(const std::string& name, const std::string& role) {
       {"  quoratectl user add ", name, " --no-password\n  quoratectl user grant-role ", name, " ", role});
 }
 
+// A built-in role unlocks methods, and only its permission gives keys.
+void print_service_user(const std::string& name, const std::string& role, const std::string& access) {
+  print_line({"  quoratectl role add ", role, "\n  quoratectl role grant-permission ", role, " ", access,
+              " '' --prefix"});
+  print_user(name, role);
+  print_line({"Skip `role add` if that role exists. While any member runs 0.10.0 or earlier, also grant ",
+              name, " the role root."});
+}
+
 void explain_seed(const std::string& cluster) {
-  print("A new standby needs a user on its source, and then a snapshot of it:\n");
-  print_user(standby_user_of(cluster), "root");
+  print("A new standby needs a user on its source:\n");
+  print_service_user(standby_user_of(cluster), "quorate:standby", "readwrite");
   print(
+      "Then save a snapshot of the source:\n"
       "  quoratectl snapshot save backup.db\n"
       "Copy the snapshot to each member, and run there:\n"
       "  install -D -m 640 -g quorate backup.db /var/backups/quorate.db\n"
@@ -61,7 +71,7 @@ void explain_join(const Holder& member) {
 // Not with LoadCredential=, whose copies of the files would miss a renewal.
 void explain_backup(const std::string& folder, const Holder& service) {
   print("The backup service needs a user:\n");
-  print_user(service.name, "root");
+  print_service_user(service.name, "quorate:backup", "read");
   print_line({"Copy ", folder, " to ", service.backup_host, ". There, run as root in that folder:\n",
               "  systemd-sysusers --inline 'u quorate-backup -'"});
   print_backup_install("*");
@@ -166,6 +176,22 @@ void explain_withdrawn_password(const std::vector<Holder>& members) {
               "Run deploy.yml, or run this as root on their machines, in this order. It needs no restart:\n",
               "  sed -i /^ETCD_ROOT_PASSWORD_FILE=/d /etc/default/quorate\n  rm -f ", kMemberFolder, "/",
               kRootPasswordFile, "\nThen change that password:\n  quoratectl user passwd root"});
+}
+
+void explain_limits(const Directory& directory, const LimitsUpdate& update) {
+  const std::string file = directory.path() + "/" + kLimitsFile;
+  if (update.is_adopted)
+    print_line({"The members' limits agree, and are now in ", file, ". From now on, edit only that file."});
+  if (update.has_changed) {
+    print_line({"The members' folders now have a copy of ", file,
+                ". Unless the members have it already, run ",
+                "deploy.yml, or copy it to each, also of a standby, and run there as root:"});
+    print_member_install(kLimitsFile);
+  }
+  if (update.differing.empty()) return;
+  print_error("Warning: these files differ from " + (std::filesystem::exists(file) ? file : "each other") +
+              ", and are left alone: " + join(update.differing, ", ") + ". To give all members the same " +
+              "limits, put those into " + file + ", delete these files, and run setup again\n");
 }
 
 void explain_rules(const Directory& directory, bool is_first_call) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "tools/ctl/setup/directory.h"
+#include "tools/ctl/setup/limits.h"
 
 namespace quorate::ctl::setup {
 
@@ -18,6 +19,7 @@ void explain_client(const Directory& directory, const Holder& client);
 // For those that are installed.
 void explain_install(const std::vector<Holder*>& holders, const std::string& files);
 void explain_withdrawn_password(const std::vector<Holder>& members);
+void explain_limits(const Directory& directory, const LimitsUpdate& update);
 void explain_changes(const Directory& directory, const Changes& changes);
 void explain_rules(const Directory& directory, bool is_first_call);
 // For the source of a standby that has become the primary.

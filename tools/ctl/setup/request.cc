@@ -132,7 +132,7 @@ void check_conflicts(Record& record) {
     use("the metrics port of " + one->name, one->host, one->metrics_port);
     use("the backup service", one->backup_host, kBackupMetricsPort);
   }
-  // That client would get the standby's role root.
+  // That client would get the standby's rights.
   for (const auto& [cluster, source] : record.standbys) {
     if (const Holder* other = record.find(standby_user_of(cluster)); other != nullptr && !other->is_member())
       throw Failure(kError,

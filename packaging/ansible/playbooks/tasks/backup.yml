@@ -5,7 +5,9 @@
 - name: Give the backup service a user
   quorate_cluster:
     step: add_user
-    arguments: {name: "{{ quorate_steps.name }}"}
+    arguments:
+      name: "{{ quorate_steps.name }}"
+      without_roles: "{{ quorate_result.plan.without_roles }}"
   delegate_to: "{{ quorate_result.plan.callers[quorate_layout.primary] | default(inventory_hostname) }}"
   when: quorate_steps.first_files | length > 0
 

@@ -14,7 +14,7 @@
 - name: Give a new standby a user, and save a snapshot of its source # noqa: run-once[task]
   quorate_cluster:
     step: save_seed
-    arguments: "{{ item }}"
+    arguments: "{{ item | combine({'without_roles': quorate_result.plan.without_roles}) }}"
   loop: "{{ quorate_result.plan.seeds }}"
   loop_control:
     label: "{{ item.standby }}"

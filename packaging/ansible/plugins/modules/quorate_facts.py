@@ -13,7 +13,7 @@ from pathlib import Path
 from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.quorate.env_file import EnvFile
 from ..module_utils.quorate.machine import (DEFAULT_DATA_DIR, FIRST_START_FILE, FOLDER_RECORD, FOUNDING_FILE,
-                                            LIMITS_RECORD, SNAPSHOT_FILE, Machine, digest, has_settings)
+                                            LIMITS_FILE, LIMITS_RECORD, SNAPSHOT_FILE, Machine, digest, has_settings)
 
 DOCUMENTATION = """
 module: quorate_facts
@@ -112,9 +112,9 @@ def inspect_service(module: AnsibleModule, unit: str, machine: Machine) -> None:
 def inspect_folder(folder: Path, machine: Machine) -> None:
     for path in folder.glob("*"):
         machine.digests[path.name] = digest(read(path))
-        if path.suffix in (".crt", ".crl") or path.name in (LIMITS_RECORD, FOLDER_RECORD):
+        if path.suffix in (".crt", ".crl") or path.name in (LIMITS_FILE, LIMITS_RECORD, FOLDER_RECORD):
             machine.public_texts[path.name] = read(path).decode(errors="replace")
-    machine.has_limits = has_settings(read(folder / "limits.toml"))
+    machine.has_limits = has_settings(read(folder / LIMITS_FILE))
 
 
 def inspect_data(machine: Machine) -> None:

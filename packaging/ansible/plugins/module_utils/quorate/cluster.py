@@ -148,3 +148,7 @@ class Cluster:
 
     def users(self) -> list[str]:
         return list(json.loads(self.run("user", "list", "-w", "json")).get("users", []))
+
+    def roles(self, *words: str) -> list[str]:
+        """Those that `role list` or `user get NAME` prints."""
+        return list(json.loads(self.run(*words, "-w", "json")).get("roles", []))

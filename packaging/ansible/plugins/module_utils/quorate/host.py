@@ -11,12 +11,13 @@ from . import settings
 from .certificates import Comparison, Delivery
 from .env_file import EnvFile
 from .layout import Layout, Service
-from .machine import DEFAULT_DATA_DIR, LIMITS_RECORD, Machine, digest, has_settings
+from .limits import changed_lines, limits_of
+from .machine import DEFAULT_DATA_DIR, LIMITS_FILE, LIMITS_RECORD, Machine, digest, has_settings
 from .refusal import Refusal
 
 _PACKAGE_NAMES = {"deb": r"quorate_([^_]+)_\w+\.deb", "tarball": r"quorate-(.+)-linux-\w+\.tar\.gz"}
 _PACKAGED_PLUGINS = {"deb": "/etc/quorate/plugins.toml", "tarball": "/usr/local/etc/quorate/plugins.toml"}
-_LIMITS = "limits.toml"
+_FIRST_WITH_ROLES = [0, 11]
 # A machine's own copy wins: a backup is lost with its key.
 _ROOT_PASSWORD = "root-password"
 BACKUP_KEY = "backup.key"
@@ -107,6 +108,12 @@ class Host:
         present = self.machine.digests.get(BACKUP_KEY)
         return BACKUP_KEY in self._folder and present not in (None, digest(self._folder[BACKUP_KEY]))
 
+    @property
+    def knows_roles(self) -> bool:
+        """Whether the built-in roles work there throughout this run. Call it after plan_installation()."""
+        versions = [self.new_version or self.machine.version, *([self.machine.version] if self.is_installed else [])]
+        return not self.machine.runs_old_program and all(_numbers_of(one) >= _FIRST_WITH_ROLES for one in versions)
+
     def compare_certificates(self, authorities: set[Any], known_serials: set[int] | None) -> Delivery:
         return Comparison(self._folder, self.machine, self.is_installed, authorities, known_serials).plan()
 
@@ -124,8 +131,8 @@ class Host:
                                "afterwards with `quoratectl user passwd root`")
         names += [name for name in (_ROOT_PASSWORD, BACKUP_KEY) if name in self._folder and name not in kept]
         files = [{"name": name, "src": str(self._layout.folder / self.service.folder / name)} for name in names]
-        if _LIMITS in self._folder:
-            self._plan_limits()
+        if self.service.cluster and (limits := limits_of(self._layout, self.service)):
+            self._plan_limits(limits)
         if not self.is_installed:
             steps.first_files = bundles(delivery.trust) + files
             return
@@ -136,15 +143,16 @@ class Host:
             if delivered:
                 steps.words.append(f"{verb} {', '.join(delivered)}")
 
-    def _plan_limits(self) -> None:
-        limits, present = self._folder[_LIMITS], self.machine.digests.get(_LIMITS)
+    def _plan_limits(self, path: Path) -> None:
+        limits, present = path.read_bytes(), self.machine.digests.get(LIMITS_FILE)
         delivered = self.machine.public_texts.get(LIMITS_RECORD)
         if present and not delivered and not has_settings(limits):
             return  # only the machine's may have been edited
-        if self._may_replace(_LIMITS, present, digest(limits), delivered, not self.machine.has_limits,
-                             "the one in the member's folder"):
-            self.steps.limits = str(self._layout.folder / self.service.folder / _LIMITS)
-            self.steps.words += [f"deliver {_LIMITS}"] if self.is_installed else []
+        if self._may_replace(LIMITS_FILE, present, digest(limits), delivered, not self.machine.has_limits, str(path)):
+            self.steps.limits = str(path)
+            if self.is_installed or has_settings(limits):
+                self.steps.words += [f"deliver {path.relative_to(self._layout.folder)}",
+                                     *changed_lines(self.machine.public_texts.get(LIMITS_FILE, ""), limits)]
         if (self.steps.limits or present == digest(limits)) and delivered != digest(limits):
             self.steps.limits_record = digest(limits)
 

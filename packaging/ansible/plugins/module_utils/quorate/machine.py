@@ -1,6 +1,7 @@
 """What the module quorate_facts finds on a machine, and where the playbooks keep files there."""
 from __future__ import annotations
 
+import codecs
 import hashlib
 from dataclasses import dataclass, field
 
@@ -12,6 +13,7 @@ SNAPSHOT_FILE = "/var/backups/quorate-first-start.db"
 FOUNDING_FILE = "/etc/systemd/system/quorate.service.d/founding.conf"
 # See folder_state.py.
 FOLDER_RECORD = ".folder-state.json"
+LIMITS_FILE = "limits.toml"
 # Has the digest of the limits.toml that the playbooks delivered last.
 LIMITS_RECORD = ".limits.toml.sha256"
 DEFAULT_DATA_DIR = "/var/lib/quorate"
@@ -22,7 +24,8 @@ def digest(content: bytes) -> str:
 
 
 def has_settings(toml: bytes) -> bool:
-    return any(line.strip() and not line.strip().startswith(b"#") for line in toml.splitlines())
+    lines = toml.removeprefix(codecs.BOM_UTF8).splitlines()
+    return any(line.strip() and not line.strip().startswith(b"#") for line in lines)
 
 
 @dataclass
@@ -56,7 +59,7 @@ class Machine:
 
     # Its folder in /etc/quorate, by file name
     digests: dict[str, str] = field(default_factory=dict)
-    public_texts: dict[str, str] = field(default_factory=dict)  # certificates, revocations and the two records
+    public_texts: dict[str, str] = field(default_factory=dict)  # certificates, revocations, limits and the two records
     has_limits: bool = False  # limits.toml has more than comments
 
     plugins_file: str = ""  # the one that the member reads; empty: none

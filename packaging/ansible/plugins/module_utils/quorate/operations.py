@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import dataclasses
 import json
+import shlex
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,23 @@ from .cluster import Cluster, wait_for
 from .layout import Layout, Service
 from .refusal import Refusal
 from .remove import obstacle_to_removal
+
+# The built-in role of each service, and what that must be allowed to do with all keys.
+_BACKUP_ROLE, _STANDBY_ROLE = ("quorate:backup", "read"), ("quorate:standby", "readwrite")
+
+
+def _missing_grants(cluster: Cluster, name: str, role: str, access: str, needs_root: bool) -> list[list[str]]:
+    """The commands that a service's user still needs. One that has its role or root is left alone, and the role comes
+    last, so that a repeated run completes the work."""
+    commands = []
+    if name not in cluster.users():
+        commands.append(["user", "add", name, "--no-password"])
+    elif {role, "root"} & {*cluster.roles("user", "get", name)}:
+        return []
+    if not needs_root:
+        commands += [] if role in cluster.roles("role", "list") else [["role", "add", role]]
+        commands.append(["role", "grant-permission", role, access, "", "--prefix"])
+    return [*commands, ["user", "grant-role", name, "root" if needs_root else role]]
 
 
 class Operations:
@@ -35,20 +53,27 @@ class Operations:
         status = self._cluster(cluster).survey(running)
         return {"changed": False, "cluster": cluster, "status": dataclasses.asdict(status)}
 
-    def add_user(self, name: str, cluster: str = "") -> dict[str, Any]:
-        """Gives a service the role root."""
-        target = self._cluster(cluster or self._layout.primary)
-        if name not in target.users():
-            target.run("user", "add", name, "--no-password")
-        target.run("user", "grant-role", name, "root")
-        return {}
+    def add_user(self, name: str, without_roles: list[str], source: str = "") -> dict[str, Any]:
+        """Gives the backup service, or a standby of `source`, its built-in role. It gets root instead if any members
+        are `without_roles`."""
+        target = self._cluster(source or self._layout.primary)
+        role, access = _STANDBY_ROLE if source else _BACKUP_ROLE
+        commands = _missing_grants(target, name, role, access, bool(without_roles))
+        for words in commands:
+            target.run(*words)
+        if not (commands and without_roles):
+            return {}
+        return {"warnings": [f"{name} has got the role root, because the run could not confirm that "
+                             f"{', '.join(without_roles)} knows {role}. Once all members are upgraded, see \"Taking "
+                             "root from the services\" in docs/operate/upgrading.md."]}
 
-    def save_seed(self, standby: str, source: str, path: str, is_in_use: bool) -> dict[str, Any]:
+    def save_seed(self, standby: str, source: str, path: str, is_in_use: bool,
+                  without_roles: list[str]) -> dict[str, Any]:
         """The snapshot must have the standby's user."""
-        self.add_user(f"standby-{standby}", source)
+        result = self.add_user(f"standby-{standby}", without_roles, source)
         if not (is_in_use and Path(path).exists()):
             self._cluster(source).save_snapshot(self._layout.journal.path(Path(path).name))
-        return {}
+        return result
 
     def save_snapshot(self, **planned: Any) -> dict[str, Any]:
         cluster = self._cluster(self._layout.primary)
@@ -119,17 +144,20 @@ class Operations:
         self._layout.journal.remove("restore")
         return {}
 
-    def _end_restore(self) -> list[str]:
+    def _end_restore(self, needs_root: bool) -> list[str]:
         """Returns what the restore has undone."""
         layout = self._layout
         cluster = self._cluster(layout.primary)
         standbys = [name for name in layout.clusters if layout.sources.get(name) == layout.primary]
-        services = [f"standby-{name}" for name in standbys] + ([layout.backup.name] if layout.backup else [])
+        services = {f"standby-{name}": _STANDBY_ROLE for name in standbys}
+        services.update({layout.backup.name: _BACKUP_ROLE} if layout.backup else {})
         lines = [f"The standby {name} cannot follow the restored cluster, and may have newer data. Save a snapshot of "
                  "it, and then give it a new start, as docs/operate/standby.md describes." for name in standbys]
         users = cluster.users()
-        lines += [f"The snapshot lacks the user {name}. Run `quoratectl user add {name} --no-password` and "
-                  f"`quoratectl user grant-role {name} root`." for name in services if name not in users]
+        for name in (name for name in services if name not in users):
+            commands = _missing_grants(cluster, name, *services[name], needs_root)
+            lines.append(f"The snapshot lacks the user {name}. Run "
+                         + ", ".join(f"`quoratectl {shlex.join(words)}`" for words in commands) + ".")
         if json.loads(cluster.run("auth", "status", "-w", "json")).get("enabled"):
             lines.append("Users, roles and passwords are those of the snapshot. Repeat any later change of them.")
         else:
@@ -169,7 +197,7 @@ class Operations:
         failures = wait_for(new_errors, self._check_timeout)
         # Ansible quotes each line, so the table's horizontal rules are only noise.
         lines = [line for line in target.attempt("status").stdout.splitlines() if line and "──" not in line]
-        lines += self._end_restore() if plan["restore"] else []
+        lines += self._end_restore(bool(plan["without_roles"])) if plan["restore"] else []
         if cluster == self._layout.primary and not (failures or plan["failures"] or plan["removed"]):
             upgrade_snapshot.forget_snapshots(self._layout)
         return {"changed": bool(plan["restore"]), "lines": lines, "failures": failures}

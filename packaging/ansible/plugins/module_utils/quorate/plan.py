@@ -142,6 +142,11 @@ class Plan:
             self.require_consent("downgrade", f"quorate_package is older than what {names_of(older)} runs. Correct it, "
                                  "or read \"Going back\" in docs/operate/upgrading.md.")
 
+    def members_without_roles(self) -> list[str]:
+        """Those that may not know the built-in roles. A standby's count too, because it may be promoted."""
+        return [member.name for member in self.layout.members if member.cluster not in self.retired
+                and not (member in self.hosts and self.hosts[member].knows_roles)]
+
     def hosts_of(self, cluster: str) -> list[Host]:
         return [host for service, host in self.hosts.items() if service.cluster == cluster]
 
