@@ -181,7 +181,9 @@ void explain_withdrawn_password(const std::vector<Holder>& members) {
 void explain_limits(const Directory& directory, const LimitsUpdate& update) {
   const std::string file = directory.path() + "/" + kLimitsFile;
   if (update.is_adopted)
-    print_line({"The members' limits agree, and are now in ", file, ". From now on, edit only that file."});
+    print_line(
+        {"The members' limits agree, and are now in ", file,
+         ". From now on, edit only that file. Add to it any limits that you have set only on the machines."});
   if (update.has_changed) {
     print_line({"The members' folders now have a copy of ", file,
                 ". Unless the members have it already, run ",

@@ -443,7 +443,7 @@ Command agent_command() {
        {"host", kString, "", "Host name of each pod, with {n} for its ordinal (required)"},
        {"volume", kPath, "/var/lib/quorate", "Where the pod's volume is mounted"},
        {"root-password-file", kPath, "", "Keep authentication on, and log in as root with this password"},
-       {"backup-password-file", kPath, "", "Add the user quorate-backup with this password and the role quorate:backup"},
+       {"backup-password-file", kPath, "", "Add the user quorate-backup, with this password and its role"},
        {"leader-priorities", kString, "", "The --leader-priority of each pod, by ordinal, such as 9,5,0"},
        {"survivor", kInt, "", "Once, if a majority has lost its volumes: go on from the pod with this ordinal"},
        {"listen-ip", kString, "0.0.0.0", "Address to listen at"},
