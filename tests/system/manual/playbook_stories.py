@@ -383,7 +383,7 @@ class ByHand(Story):
 
 
 class NewSite(Story):
-    """A short one: a member, the backup service and a standby of this release, which has the tarball."""
+    """A short one: a member, the backup service and a standby, all of this release. The standby has the tarball."""
 
     STEPS = ["create", "add_a_standby", "change_limits", "promote"]
 
@@ -393,10 +393,10 @@ class NewSite(Story):
             secret = (self.site.files / "admin" / name).read_bytes()
             assert all(path.read_bytes() != secret for path in machine.root.glob("etc/quorate/*/*"))
 
-    def check_backup(self):
+    def check_backup(self, timeline):
         revision = json.loads(self.site.admin("quoratectl put /probe 1 -w json"))["header"]["revision"]
         restore = block("restore.md", "quoratectl backup restore").replace("41899", str(revision))
-        eventually(lambda: self.backup.sh("rm -f backup.db; " + restore))
+        eventually(lambda: self.backup.sh(f"rm -f backup.db; {restore} --timeline={timeline}"))
 
     def create(self):
         site = self.site
@@ -409,7 +409,7 @@ class NewSite(Story):
         site.play(DEPLOY + " -e quorate_create=main")
         site.admin("quoratectl put /app/kept 1")
         self.check_without_root(self.backup, "quorate-backup", "quorate:backup")
-        self.check_backup()
+        self.check_backup(timeline=1)
 
     def add_a_standby(self):
         site = self.site
@@ -436,7 +436,7 @@ class NewSite(Story):
         site.play()
         self.check_kept()
         wait_for(lambda: "timeline-000002" in self.backup.sh("ls /var/lib/quorate-backup/"), "a new timeline", 180)
-        self.check_backup()
+        self.check_backup(timeline=2)
 
 
 STORIES = {"first-years": FirstYears, "by-hand": ByHand, "new-site": NewSite}
