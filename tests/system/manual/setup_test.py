@@ -457,8 +457,8 @@ class SecuredCluster(ShellTest):
         admin, app = (f"source quorate-cluster/{folder}/quoratectl.env; " for folder in ("admin", "clients/app"))
         self.sh(admin + commands("clusters.md", "quoratectl setup --client"))
         self.sh(app + "quoratectl put /app/a 1")
-        for line, error in {"put /other 1": "permission denied", "top": "the role root", "du /": "the role root",
-                            "snapshot save x.db": "the role root"}.items():
+        for line, error in {"put /other 1": "permission denied", "top": "the role quorate:monitor",
+                            "du /": "the role quorate:monitor", "snapshot save x.db": "quorate:backup"}.items():
             self.fails(f"{app} ETCDCTL_ENDPOINTS=https://127.0.0.1:{port} quoratectl {line}", error)
         self.fails(app + "unset ETCDCTL_CERT ETCDCTL_KEY ETCDCTL_COMMAND_TIMEOUT; quoratectl get a", "--cert and --key")
 
