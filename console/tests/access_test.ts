@@ -36,7 +36,7 @@ export function accessTests() {
         "keys?key=/hidden/1": "do not let you read this key",
         "keys?search=/hidden/": "do not let you read these keys",
         "keys?key=hidden&view=live": "do not let you watch these keys",
-        space: "needs the role root",
+        space: "needs permission to read the whole prefix",
       };
       for (const [view, text] of Object.entries(denials)) {
         await go(page, `#/${view}`);
@@ -63,7 +63,8 @@ export function accessTests() {
         "read, write /app/ prefix",
         "read, write /shared/flag",
         "read, write /shared/x prefix",
-        "read, write All keys and all administration",
+        "read, write All keys",
+        "built in all administration",
       ]);
     }));
 
@@ -156,7 +157,7 @@ export function accessTests() {
       });
     }));
 
-  it("gives sizes only to root, and a member's status only to a user", async () => {
+  it("gives the size of all keys only to a user who may read them, and a member's status only to a user", async () => {
     const statusOf = async (path: string, token: string) => (await cluster.first.tryCall(path, {}, token)).status;
     const tokens = ["", await cluster.first.logIn("alice"), cluster.first.token];
     assert.deepEqual(await Promise.all(tokens.map((token) => statusOf("inspect/usage", token))), [400, 403, 200]);

@@ -1,11 +1,12 @@
 // Every page in both themes, checked by axe-core, and on a phone. QUORATE_SCREENSHOTS names a folder for pictures.
 import assert from "node:assert/strict";
+import { rmSync, writeFileSync } from "node:fs";
 import { after, before, it } from "node:test";
 import axe from "axe-core";
 import type { Page } from "playwright-core";
 
 import { click, go, logIn, shows, withPage } from "./support/browser";
-import { Cluster } from "./support/cluster";
+import { Cluster, temporaryFolder } from "./support/cluster";
 import { kubernetesValue } from "./support/kubernetes";
 import { mockLoad } from "./support/load";
 
@@ -21,12 +22,13 @@ const VIEWS = {
   "keys?key=/app/secrets/a": "Reveal",
   "keys?key=/app/gone": "its history",
   "keys?key=/app/gone&view=history": "No earlier version",
-  space: "Largest",
+  "keys?prefix=/app/&view=deleted": "Open a key to put it back",
+  space: "Quotas of prefixes",
   "space?prefix=/many/": "smaller entries",
   clients: "Total",
   leases: "of 1 h",
   "leases?id=1": "1 key",
-  access: "all administration",
+  "access?user=root": "May write",
 };
 
 async function violationsOf(page: Page, view: string): Promise<string[]> {
@@ -36,15 +38,19 @@ async function violationsOf(page: Page, view: string): Promise<string[]> {
   );
 }
 
-/** Runs in the page. A wide table may scroll within its card. */
+/** Runs in the page. Nothing may be hidden by scrolling, or reach out of its cell. */
 function misfits(): string[] {
   const failing = (selector: string, test: (element: Element) => boolean) =>
     Array.from(document.querySelectorAll(selector))
       .filter(test)
       .map((element) => `${element.tagName} ${element.className}`);
   return [
-    ...failing("html, main, .card, .badge", (element) => element.scrollWidth > Math.min(element.clientWidth, 390)),
+    ...failing(
+      "html, main, .card, .badge, .load, .members, .plugins",
+      (element) => element.scrollWidth > Math.min(element.clientWidth, 390),
+    ),
     ...failing(":is(table, .tree) .ellipsis:not(.key-text)", (element) => element.scrollWidth > element.clientWidth),
+    ...failing("td.number", (element) => element.scrollWidth > element.clientWidth),
     ...failing(".pane, .page-header .grow", (element) => element.clientWidth < 350),
     ...failing(".members th", (element) => element.clientHeight > 60),
   ];
@@ -53,7 +59,13 @@ function misfits(): string[] {
 export function accessibilityTests() {
   const cluster = new Cluster();
   before(async () => {
-    await cluster.start();
+    const folder = temporaryFolder();
+    process.once("exit", () => rmSync(folder, { recursive: true }));
+    writeFileSync(
+      `${folder}/limits`,
+      '[[quota]]\nprefix = "/many/"\nkeys = 100000\nsize = "512 MiB"\nenforce = false\n',
+    );
+    await cluster.start({ flags: ["--enable-console", `--limits-file=${folder}/limits`] });
     const { first } = cluster;
     await first.call("lease/grant", { ID: 1, TTL: 3600 });
     await first.put("/app/json", '{"a":[1,"b"]}', "1");

@@ -75,7 +75,7 @@ export function clientsTests() {
       const fail = (status: number, json: object) =>
         page.route("**/v3/inspect/load", (route) => route.fulfill({ status, json }));
       await fail(503, { code: 14, message: "etcdserver: no leader" });
-      await shows(page, "These figures are out of date. No leader.");
+      await shows(page, "This page is out of date. No leader.");
       await fail(404, { code: 5, message: "Not Found" });
       await shows(page, "This server does not count load by caller");
     }));

@@ -127,10 +127,10 @@ export function floodTests() {
     });
   });
 
-  it("is only for root", () =>
+  it("is not for ordinary users", () =>
     withPage(`${cluster.first.url}/console/#/clients`, async (page) => {
       await logIn(page, "lister");
-      await shows(page, "This page needs the role root");
+      await shows(page, "This page needs the role quorate:monitor");
     }));
 
   it("names a member that does not respond", async () => {

@@ -79,7 +79,8 @@ export function historyTests() {
         await cluster.first.delete(name);
         await page.getByLabel("Search by prefix").fill(name);
         await page.keyboard.press("Enter");
-        await click(page, "Look for a deleted key of this name");
+        await click(page, "Deleted");
+        await click(page, name);
         await hasHistory();
       }
     });
@@ -92,7 +93,7 @@ export function historyTests() {
     await cluster.first.call("lease/revoke", { ID: 0xab });
     await open("keys?key=/back&view=history", async (page) => {
       await putBack(page, "Version 1");
-      await shows(page, "will not expire. This version had the lease ab, which is not attached again.");
+      await shows(page, "will not expire. This version had the lease 00000000000000ab, which is not attached again.");
       await cluster.first.put("/back", "theirs");
       await click(page, "Put back");
       await shows(page, "Not put back. The key was changed");
@@ -112,7 +113,7 @@ export function historyTests() {
     await cluster.first.put("/undo", "bad", "205");
     await open("keys?key=/undo&view=history", async (page) => {
       await putBack(page, "Version 1");
-      await shows(page, "The key keeps its present lease cd");
+      await shows(page, "The key keeps its present lease 00000000000000cd");
       await hasTexts(page.getByRole("dialog").locator("del, ins"), ["bad", "good"]);
       await click(page, "Put back");
       await eventually(async () => assert.deepEqual(await cluster.first.get("/undo"), { value: "good", lease: "205" }));

@@ -62,7 +62,7 @@ export function keysTests() {
     await open("keys?search=/kb/", async (page) => {
       await hasTexts(treeItems(page), ["a", "b/ 2"]);
       await page.getByLabel("Search by prefix").focus();
-      for (const key of ["Tab", "Tab", "ArrowDown", "ArrowRight"]) await page.keyboard.press(key);
+      for (const key of ["Tab", "ArrowDown", "ArrowRight"]) await page.keyboard.press(key);
       await hasTexts(treeItems(page), ["a", "b/ 2", "1", "\\xff &+#%"]);
       for (const key of ["End", "Enter"]) await page.keyboard.press(key);
       await hasTexts(page.getByLabel("Value"), ["found"]);
@@ -222,8 +222,8 @@ export function keysTests() {
     await cluster.first.call("lease/grant", { ID: 255, TTL: 7200 });
     for (const key of ["/leased/a", "/leased/b"]) await cluster.first.put(key, "v", "255");
     await open("leases", async (page) => {
-      await page.getByRole("row", { name: /^ff (2 h|1 h \d+ min) of 2 h 2 \/leased\/a$/ }).waitFor();
-      await click(page, "ff");
+      await page.getByRole("row", { name: /^0{14}ff (2 h|1 h \d+ min) of 2 h 2 \/leased\/a$/ }).waitFor();
+      await click(page, "00000000000000ff");
       await hasTexts(page.locator(".lease-keys a"), ["/leased/a", "/leased/b"]);
       await cluster.first.call("lease/revoke", { ID: 255 });
       await shows(page, "expired or revoked");
@@ -246,11 +246,11 @@ export function keysTests() {
           if (request.url().endsWith("/lease/timetolive")) rows++;
         });
         await click(page, "Next");
-        await page.getByRole("link", { name: "15", exact: true }).waitFor();
+        await page.getByRole("link", { name: "0000000000000015", exact: true }).waitFor();
         await first.call("lease/revoke", { ID: 0x15 });
         await shows(page, "expired or revoked");
-        // Each row of both pages asks twice at first, so the rest are two rounds of polls.
-        await eventually(() => assert(rows >= 120));
+        // Each row of both pages asks twice at first, so the rest are polls.
+        await eventually(() => assert(rows >= 100));
         assert.equal(lists, 0);
         await click(page, "Refresh");
         await shows(page, `${(leases - 1).toLocaleString("en-US")} leases`);

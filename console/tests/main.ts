@@ -8,10 +8,16 @@ import { differenceTests } from "./difference_test";
 import { failoverTests } from "./failover_test";
 import { findingsTests } from "./findings_test";
 import { floodTests } from "./flood_test";
+import { freshnessTests } from "./freshness_test";
 import { groupsTests } from "./groups_test";
 import { historyTests } from "./history_test";
 import { keysTests } from "./keys_test";
 import { markupTests } from "./markup_test";
+import { outageTests } from "./outage_test";
+import { questionsTests } from "./questions_test";
+import { quotaTests } from "./quota_test";
+import { rolesTests } from "./roles_test";
+import { searchTests } from "./search_test";
 import { servingTests } from "./serving_test";
 import { closeBrowser } from "./support/browser";
 import { usageTests } from "./usage_test";
@@ -24,14 +30,20 @@ const SUITES = {
   groups: groupsTests,
   serving: servingTests,
   keys: keysTests,
+  questions: questionsTests,
+  freshness: freshnessTests,
+  search: searchTests,
+  quota: quotaTests,
   history: historyTests,
   difference: differenceTests,
   markup: markupTests,
   access: accessTests,
+  roles: rolesTests,
   clients: clientsTests,
   flood: floodTests,
   accessibility: accessibilityTests,
   failover: failoverTests,
+  outage: outageTests,
 };
 
 describe("console", () => {

@@ -38,14 +38,22 @@ export async function post(path: string, body: object, init: RequestInit): Promi
   return response;
 }
 
-/** A unary call. A `timeoutMs` of 0 is no limit. */
+const MAX_TIMEOUT_FACTOR = 8;
+/** The time limits that have been raised, by the kind of call. */
+const raisedLimits = new Map<string, number>();
+
+/** A unary call. Its time limit doubles after a timeout, so that a slow member gets through in the end. */
 export async function postJson<T>(path: string, body: object, init: RequestInit, timeoutMs: number): Promise<T> {
-  const signals = [...(init.signal ? [init.signal] : []), ...(timeoutMs > 0 ? [AbortSignal.timeout(timeoutMs)] : [])];
-  const response = await post(path, body, { ...init, signal: AbortSignal.any(signals) });
+  const kind = `${path} ${timeoutMs}`;
+  const limitMs = raisedLimits.get(kind) ?? timeoutMs;
+  const timeout = AbortSignal.timeout(limitMs);
   try {
-    return (await response.json()) as T;
-  } catch {
-    throw lostMember();
+    const signal = AbortSignal.any(init.signal ? [init.signal, timeout] : [timeout]);
+    const response = await post(path, body, { ...init, signal });
+    return (await response.json().catch(() => Promise.reject(lostMember()))) as T;
+  } catch (thrown) {
+    if (timeout.aborted) raisedLimits.set(kind, Math.min(2 * limitMs, MAX_TIMEOUT_FACTOR * timeoutMs));
+    throw thrown;
   }
 }
 

@@ -53,18 +53,29 @@ export const toWireRange = (range: KeyRange) => ({
 });
 
 export interface Listing {
-  /** Without values. */
   keys: KeyValue[];
   /** Of the whole range. */
   count: number;
   revision: bigint;
+  clusterId?: string;
 }
 
-/** The first `limit` keys, which may be 0, at `revision`. Revision 0 is the current one. */
+const toListing = ({ header, kvs = [], count }: WireRange, revision: bigint): Listing => ({
+  keys: kvs.map(toKeyValue),
+  count: Number(count ?? 0),
+  revision: revision || BigInt(header.revision ?? 0),
+  clusterId: header.cluster_id,
+});
+
+/** The first `limit` keys, which may be 0, without values and leases. Revision 0 is the current one. */
 export async function list(range: KeyRange, limit: number, signal?: AbortSignal, revision = 0n): Promise<Listing> {
   const request = { ...toWireRange(range), limit, keys_only: true, count_only: limit === 0, revision: `${revision}` };
-  const { header, kvs = [], count = 0 } = await call<WireRange>("kv/range", request, signal);
-  return { keys: kvs.map(toKeyValue), count: Number(count), revision: revision || BigInt(header.revision ?? 0) };
+  return toListing(await call<WireRange>("kv/range", request, signal), revision);
+}
+
+/** The first `limit` keys, with their values and leases. */
+export async function listWithValues(range: KeyRange, limit: number, signal: AbortSignal): Promise<Listing> {
+  return toListing(await call<WireRange>("kv/range", { ...toWireRange(range), limit }, signal), 0n);
 }
 
 /** The key at `revision`, if it existed then. Revision 0 is the current one. */
@@ -86,8 +97,13 @@ export interface Conflict {
   current?: KeyValue;
 }
 
-async function guarded(key: Bytes, read: KeyValue | undefined, write: object): Promise<Conflict | undefined> {
-  const { succeeded, responses } = await call<WireTxn>("kv/txn", {
+/** The version that a write may replace. */
+export type Guard = Pick<KeyValue, "modRevision">;
+
+const txn = (request: object) => call<WireTxn>("kv/txn", request, undefined, { isUrgent: true });
+
+async function guarded(key: Bytes, read: Guard | undefined, write: object): Promise<Conflict | undefined> {
+  const { succeeded, responses } = await txn({
     compare: [{ key: toBase64(key), target: "MOD", result: "EQUAL", mod_revision: `${read?.modRevision ?? 0}` }],
     success: [write],
     failure: [{ request_range: { key: toBase64(key) } }],
@@ -96,10 +112,15 @@ async function guarded(key: Bytes, read: KeyValue | undefined, write: object): P
 }
 
 /** Replaces `read` and keeps its lease. Without `read`, creates the key. */
-export function put(key: Bytes, value: Bytes, read: KeyValue | undefined): Promise<Conflict | undefined> {
+export function put(key: Bytes, value: Bytes, read: Guard | undefined): Promise<Conflict | undefined> {
   // Naming the lease would need permission to write all of its keys.
   const request = { key: toBase64(key), value: toBase64(value), ignore_lease: read !== undefined };
   return guarded(key, read, { request_put: request });
+}
+
+/** Replaces whatever is stored. A guard would need permission to read the key. */
+export async function putUnguarded(key: Bytes, value: Bytes): Promise<void> {
+  await txn({ success: [{ request_put: { key: toBase64(key), value: toBase64(value) } }] });
 }
 
 export function remove(read: KeyValue): Promise<Conflict | undefined> {
@@ -109,7 +130,7 @@ export function remove(read: KeyValue): Promise<Conflict | undefined> {
 /** Returns false, and deletes nothing, if the range has a key that was created after `countedAt`. */
 export async function removeRange(range: KeyRange, countedAt?: bigint): Promise<boolean> {
   const keys = toWireRange(range);
-  const { succeeded = false } = await call<WireTxn>("kv/txn", {
+  const { succeeded = false } = await txn({
     compare: countedAt ? [{ ...keys, target: "CREATE", result: "LESS", create_revision: `${countedAt + 1n}` }] : [],
     success: [{ request_delete_range: keys }],
   });

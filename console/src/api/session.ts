@@ -1,7 +1,8 @@
 // Who the page acts as. The token is only ever in this module's memory, and the password is not kept.
-import { Store } from "../lib/store";
+import { storage, Store } from "../lib/store";
 import { toApiError } from "./error";
-import { postJson, REQUIRE_LEADER } from "./http";
+import { lostMember, postJson, REQUIRE_LEADER } from "./http";
+import { queued } from "./queue";
 
 const TIMEOUT_MS = 20_000;
 
@@ -15,12 +16,15 @@ export interface Session {
 
 export const session = new Store<Session>({ user: "", hasToken: false, needsLogin: false });
 let token = "";
+let isIdentified = false;
 
 /** Learns the user that a client certificate or `quoratectl console` stands for. */
 export async function identify(signal: AbortSignal): Promise<string> {
-  if (session.get().user === "") {
-    const response = await fetch("session", { signal }).catch(() => undefined);
-    const { user = "" } = response?.ok ? ((await response.json()) as { user?: string }) : {};
+  if (!isIdentified && session.get().user === "") {
+    const limited = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
+    const response = await fetch("session", { signal: limited }).catch(() => Promise.reject(lostMember()));
+    const { user = "" } = response.ok ? ((await response.json()) as { user?: string }) : {};
+    isIdentified = response.ok;
     if (session.get().user === "") session.set({ ...session.get(), user });
   }
   return session.get().user;
@@ -32,8 +36,9 @@ export async function logIn(name: string, password: string): Promise<void> {
   session.set({ user: name, hasToken: true, needsLogin: false });
 }
 
-/** Reloads the page, which drops the token and everything that was read with it. */
+/** Reloads the page, which drops the token and everything that was read or typed with it. */
 export function logOut(): void {
+  storage(() => sessionStorage.clear());
   location.reload();
 }
 
@@ -63,7 +68,20 @@ export async function authorized<T>(request: (headers: Record<string, string>) =
   }
 }
 
-/** A unary call, such as "kv/range". A response omits its zero fields. A `timeoutMs` of 0 is no limit. */
-export function call<T>(path: string, body: object, signal?: AbortSignal, timeoutMs = TIMEOUT_MS): Promise<T> {
-  return authorized((headers) => postJson<T>(path, body, { headers, signal }, timeoutMs));
+export interface CallOptions {
+  timeoutMs?: number;
+  /** The call does not wait behind the page's reads. */
+  isUrgent?: boolean;
+  /** A member that has no leader still responds. */
+  isLocal?: boolean;
+}
+
+/** A unary call, such as "kv/range". A response omits its zero fields. */
+export function call<T>(path: string, body: object, signal?: AbortSignal, options: CallOptions = {}): Promise<T> {
+  const { timeoutMs = TIMEOUT_MS, isUrgent, isLocal } = options;
+  return authorized((credentials) => {
+    const headers = { ...credentials, ...(!isLocal && REQUIRE_LEADER) };
+    const send = () => postJson<T>(path, body, { headers, signal }, timeoutMs);
+    return isUrgent ? send() : queued(send);
+  });
 }

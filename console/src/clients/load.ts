@@ -60,7 +60,7 @@ const toEntry = ({ caller, is_address = false, prefix, is_other = false, ...coun
 /** Without `order`, the server sorts by its estimate of the cost. */
 export async function readLoad(order: Count | undefined, totals: boolean, signal: AbortSignal): Promise<Load> {
   const request = { order: order ? ORDERS[order] : "LOAD", totals };
-  const response = await call<WireLoad>("inspect/load", request, signal);
+  const response = await call<WireLoad>("inspect/load", request, signal, { isLocal: true });
   const { window_seconds = 0, total = {}, callers = [], prefixes = [], missing = [] } = response;
   return {
     seconds: Number(window_seconds),

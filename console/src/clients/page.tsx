@@ -1,12 +1,9 @@
 import "./clients.css";
 
-import { useCallback } from "react";
-
-import { Code } from "../api/error";
 import { escapeBytes } from "../lib/bytes";
 import { formatId } from "../lib/format";
 import { useLoad } from "../lib/load";
-import { href, navigate, type Route, route } from "../lib/route";
+import { href, navigate, type Route } from "../lib/route";
 import { PageHeader } from "../ui/layout";
 import { Await, Notice, Placeholder, sentence } from "../ui/states";
 import { type Count, type Load, ORDERS, readLoad } from "./load";
@@ -26,18 +23,16 @@ function Missing({ members }: { members: Load["missing"] }) {
 }
 
 export function ClientsPage({ params }: Pick<Route, "params">) {
-  // The same function for each order, so that the tables and the focus stay while the next result is read.
-  const load = useCallback((signal: AbortSignal) => {
-    const { order, totals } = route.get().params;
-    return readLoad(toOrder(order), Boolean(totals), signal);
-  }, []);
-  const loaded = useLoad(load, { everyMs: POLL_MS, version: href("clients", params) });
+  const order = toOrder(params.order);
+  const loaded = useLoad((signal) => readLoad(order, Boolean(params.totals), signal), {
+    everyMs: POLL_MS,
+    version: params,
+  });
   const { data, error } = loaded;
-  const table = { order: toOrder(params.order), link: (order?: Count) => href("clients", { ...params, order }) };
+  const table = { order, link: (order?: Count) => href("clients", { ...params, order }) };
   return (
     <>
       <PageHeader title="Clients">
-        <span className="grow" />
         {data && (
           <label className="inline">
             <input
@@ -49,16 +44,14 @@ export function ClientsPage({ params }: Pick<Route, "params">) {
           </label>
         )}
       </PageHeader>
-      {/* A gateway has no route for a call that it lacks. */}
-      {error?.code === Code.unimplemented || error?.code === Code.notFound ? (
+      {error?.isUnsupported ? (
         <Placeholder icon="pulse" title="This server does not count load by caller">
           It lacks the call Inspect.Load, which etcd does not have.
         </Placeholder>
       ) : (
-        <Await loaded={loaded} denied="This page needs the role root.">
+        <Await loaded={loaded} denied="This page needs the role quorate:monitor, quorate:operator or root.">
           {(known) => (
             <div className="stack">
-              {error && <Notice tone="warning">These figures are out of date. {sentence(error.message)}</Notice>}
               <Missing members={known.missing} />
               <LoadTable kind="callers" load={known} {...table} />
               <LoadTable kind="prefixes" load={known} {...table} />

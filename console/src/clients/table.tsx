@@ -61,10 +61,10 @@ function Prefix({ entry: { prefix } }: { entry: Entry }) {
 }
 
 function Cells({ entry, seconds }: { entry: Entry; seconds: number }) {
-  return COLUMNS.map(({ count, format = formatNumber }) => {
+  return COLUMNS.map(({ count, label, format = formatNumber }) => {
     const value = Number(entry.counts[count] ?? 0) / (GAUGES.includes(count) ? 1 : seconds || 1);
     return (
-      <td key={count} className={value === 0 ? "number muted" : "number"}>
+      <td key={count} data-label={label} className={value === 0 ? "number muted" : "number"}>
         {value === 0 ? "0" : format(value)}
       </td>
     );
@@ -95,7 +95,7 @@ export function LoadTable({ kind, load, order, link }: TableProps) {
       aside={<small className="muted">{unit}. Watches and Behind are current counts.</small>}
     >
       <div className="load">
-        <table className="fixed">
+        <table className="fixed stacked">
           <thead>
             <tr>
               {heading(

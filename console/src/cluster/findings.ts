@@ -1,9 +1,19 @@
 // What needs attention. tools/ctl/status/findings.cc has the same rules, and the reasons for their limits.
 // tests/tools/testdata/findings.json tests both.
-import { formatCount, formatDate, formatId, formatPercent, formatQuota, plural } from "../lib/format";
+import { formatCount, formatDate, formatId, formatQuota, formatUse, plural } from "../lib/format";
 import { error, type Finding, warning } from "./finding";
 import { named, type Sample, total } from "./metrics";
-import { claimantsOf, type Cluster, labelOf, lagOf, type Member, pluginsOf, type Report, reportsOf } from "./model";
+import {
+  claimantsOf,
+  type Cluster,
+  fullestOf,
+  labelOf,
+  lagOf,
+  type Member,
+  pluginsOf,
+  type Report,
+  reportsOf,
+} from "./model";
 import { checkTls } from "./tls_findings";
 
 export const QUOTA_WARNING = 0.85;
@@ -228,7 +238,7 @@ function* checkPrefixQuotas(cluster: Cluster): Generator<Finding> {
     if (value < QUOTA_WARNING) continue;
     const effect = labels.enforced !== "true" ? ", which is not enforced" : value >= 1 ? ", and refuses new keys" : "";
     const subject = /^\d+$/.test(prefix) ? `of quota ${prefix}` : prefix;
-    const problem = `The prefix ${subject} uses ${formatPercent(value, 1)} of its quota${effect}.`;
+    const problem = `The prefix ${subject} uses ${formatUse(value, 1)} of its quota${effect}.`;
     yield { ...warning("prefix-quota", problem), page: "space" };
   }
   if (new Set(ofMembers.map((samples) => JSON.stringify(samples.map(({ labels }) => labels)))).size > 1) {
@@ -299,7 +309,7 @@ function* checkMember(cluster: Cluster, member: Member, report: Report): Generat
   yield* checkRaft(cluster, member, report);
   for (const text of report.errors) yield error("member-error", `${label} reports: ${text}.`);
   if (report.quota > 0 && report.used >= QUOTA_WARNING * report.quota) {
-    const share = `${formatPercent(report.used, report.quota)} of its quota of ${formatQuota(report.quota)}`;
+    const share = `${formatUse(report.used, report.quota)} of its quota of ${formatQuota(report.quota)}`;
     const compact = report.isEtcd ? "Compact and defragment" : "Compact";
     const advice = `${compact}, delete unneeded keys, or raise --quota-backend-bytes.`;
     yield { ...warning("quota", `${label} uses ${share}.`, advice), page: "space" };
@@ -350,4 +360,16 @@ export function findProblems(cluster: Cluster, now: number): Finding[] {
     findings.push(warning("versions", problem, "Finish the upgrade."));
   }
   return findings.sort((a, b) => Number(b.isError) - Number(a.isError));
+}
+
+/** As findProblems, but a full store is one problem, although each member reports it and it may raise an alarm. */
+export function distinctProblems(cluster: Cluster, now: number): Finding[] {
+  const findings = findProblems(cluster, now);
+  const full = findings.filter(({ kind }) => kind === "quota");
+  const fullest = fullestOf(cluster);
+  const first = findings.find(({ kind, page }) => kind === "alarm" && page === "space") ?? full[0];
+  if (!fullest || !first || full.length === 0 || (full.length === 1 && first === full[0])) return findings;
+  const use = `The store uses ${formatUse(fullest.used, fullest.quota)} of its quota of ${formatQuota(fullest.quota)}.`;
+  const merged = { ...first, member: undefined, problem: first.isError ? `${first.problem} ${use}` : use };
+  return findings.flatMap((finding) => (finding === first ? merged : full.includes(finding) ? [] : finding));
 }

@@ -187,6 +187,12 @@ export function bestReport(cluster: Cluster): Report | undefined {
   return leader?.report ?? reportsOf(cluster).sort((a, b) => b.committed - a.committed)[0];
 }
 
+/** The report of the member that is closest to its quota, if any has one. */
+export const fullestOf = (cluster: Cluster): Report | undefined =>
+  reportsOf(cluster)
+    .filter(({ quota }) => quota > 0)
+    .sort((a, b) => b.used / b.quota - a.used / a.quota)[0];
+
 /** The committed entries that a member has not applied. */
 export const lagOf = (cluster: Cluster, report: Report): number =>
   Math.max((bestReport(cluster)?.committed ?? 0) - report.applied, 0);

@@ -1,14 +1,13 @@
 // Polls the cluster on every page, for the charts' history and to notice a lost member.
-import { type ApiError, toApiError } from "../api/error";
-import { route } from "../lib/route";
-import { Store } from "../lib/store";
-import { pause } from "../lib/time";
+import { createContext, useContext } from "react";
+
+import { type Loaded, useLoad } from "../lib/load";
 import { growth, quantile, total } from "./metrics";
 import { bestReport, type Cluster, withRivals } from "./model";
 import { pollCluster } from "./poll";
 
 export const HISTORY_MS = 300_000;
-const [FAST_MS, SLOW_MS] = [2000, 5000];
+const [FAST_MS, SLOW_MS, GAP_MS] = [2000, 5000, 15_000];
 
 /** Rates are per second and latencies in seconds. Each is undefined if nothing was measured. */
 export interface Point {
@@ -22,8 +21,13 @@ export interface Point {
   onDisk?: number;
 }
 
-/** With an `error`, `cluster` is the last one that was seen. */
-export const monitor = new Store<{ cluster?: Cluster; error?: ApiError; history: Point[] }>({ history: [] });
+export interface Monitor {
+  cluster: Cluster;
+  history: Point[];
+}
+
+export const MonitorContext = createContext<Loaded<Monitor>>({});
+export const useMonitor = (): Loaded<Monitor> => useContext(MonitorContext);
 
 function measure(before: Cluster | undefined, cluster: Cluster): Point {
   const intervals = cluster.members.flatMap(({ id, report }) => {
@@ -50,16 +54,16 @@ function measure(before: Cluster | undefined, cluster: Cluster): Point {
   };
 }
 
-export async function runMonitor(signal: AbortSignal): Promise<void> {
-  while (!signal.aborted) {
-    const { cluster: before, history } = monitor.get();
-    const recent = history.filter(({ time }) => time > Date.now() - HISTORY_MS);
-    try {
-      const cluster = withRivals(await pollCluster(before?.leader, signal), before);
-      monitor.set({ cluster, history: [...recent, measure(before, cluster)] });
-    } catch (thrown) {
-      monitor.set({ cluster: before, error: toApiError(thrown), history: [...recent, { time: Date.now() }] });
-    }
-    await pause(route.get().page === "cluster" || monitor.get().error ? FAST_MS : SLOW_MS, signal);
-  }
+async function poll(signal: AbortSignal, previous?: Monitor): Promise<Monitor> {
+  const { cluster: before, history = [] } = previous ?? {};
+  const cluster = withRivals(await pollCluster(before?.leader, signal), before);
+  const recent = history.filter(({ time }) => time > cluster.time - HISTORY_MS);
+  // A point without values interrupts the charts' lines.
+  const gap = before && cluster.time - before.time > GAP_MS ? [{ time: before.time + 1 }] : [];
+  return { cluster, history: [...recent, ...gap, measure(before, cluster)] };
+}
+
+/** The value of MonitorContext. `isShown`: the Cluster page is open. */
+export function usePolledCluster(isShown: boolean): Loaded<Monitor> {
+  return useLoad(poll, { everyMs: isShown ? FAST_MS : SLOW_MS, isBackground: !isShown });
 }

@@ -6,20 +6,19 @@ import {
   formatDate,
   formatId,
   formatLatency,
-  formatPercent,
   formatQuota,
   formatRate,
+  formatUse,
 } from "../lib/format";
 import { href } from "../lib/route";
-import { useStore } from "../lib/store";
 import { Card, Meter, PageHeader, Stat } from "../ui/layout";
 import { Await, Notice } from "../ui/states";
 import { LiveChart, type Series } from "./chart";
 import { Diagram } from "./diagram";
-import { findProblems, MAX_LAG, QUOTA_WARNING } from "./findings";
+import { distinctProblems, MAX_LAG, QUOTA_WARNING } from "./findings";
 import { named, total } from "./metrics";
 import { bestReport, type Cluster, labelOf, lagOf, type Member, priorityOf, reportsOf, roleOf } from "./model";
-import { monitor } from "./monitor";
+import { useMonitor } from "./monitor";
 import { Plugins } from "./plugins";
 
 const RATE: Series[] = [
@@ -43,7 +42,7 @@ const ROLE_TONES: Partial<Record<string, string>> = {
 const LINKS = { space: "See what holds the space", clients: "See which callers" };
 
 function Findings({ cluster }: { cluster: Cluster }) {
-  const findings = findProblems(cluster, Date.now());
+  const findings = distinctProblems(cluster, Date.now());
   if (findings.length === 0) return <Notice tone="good">Nothing needs attention.</Notice>;
   return (
     <div className="findings">
@@ -84,7 +83,7 @@ function Summary({ cluster }: { cluster: Cluster }) {
     <div className="stats">
       <Stat label="Keys" value={known(total(metrics, "etcd_debugging_mvcc_keys_total"))} />
       <Stat label="Revision" value={formatCount(revision)} note={`term ${term}`} />
-      <Stat label="Size" value={formatBytes(used)} note={quota > 0 ? `${formatPercent(used, quota)} of quota` : ""} />
+      <Stat label="Size" value={formatBytes(used)} note={quota > 0 ? `${formatUse(used, quota)} of quota` : ""} />
       <Stat label="Watches" value={known(watches)} />
       {expiry < Infinity && <Stat label="Next certificate expiry" value={formatDate(expiry)} />}
     </div>
@@ -103,16 +102,16 @@ function MemberRow({ cluster, member }: { cluster: Cluster; member: Member }) {
         {labelOf(member)}
         <small className="muted mono">{formatId(member.id)}</small>
       </th>
-      <td>
+      <td data-label="Role">
         <span className={`badge ${ROLE_TONES[role] ?? ""}`}>{role}</span>
         {priority !== undefined && <small className="muted"> priority&nbsp;{priority}</small>}
       </td>
-      <td className={`number ${lag && lag > MAX_LAG ? "text-warning" : ""}`}>
+      <td data-label="Lag" className={`number ${lag && lag > MAX_LAG ? "text-warning" : ""}`}>
         {lag === undefined ? "–" : formatCount(lag)}
       </td>
-      <td>{report?.engine || "–"}</td>
-      <td>{report?.version ?? "–"}</td>
-      <td className="usage">
+      <td data-label="Engine">{report?.engine || "–"}</td>
+      <td data-label="Version">{report?.version ?? "–"}</td>
+      <td data-label="Quota" className="usage">
         {report ? formatBytes(report.used) : "–"}
         {report && report.quota > 0 && (
           <>
@@ -130,7 +129,7 @@ function Members({ cluster }: { cluster: Cluster }) {
     <Card title="Members">
       <div className="members">
         <Diagram cluster={cluster} />
-        <table>
+        <table className="stacked">
           <thead>
             <tr>
               <th>Name</th>
@@ -155,23 +154,24 @@ function Members({ cluster }: { cluster: Cluster }) {
 }
 
 export function ClusterPage() {
-  const { cluster, error, history } = useStore(monitor);
+  const loaded = useMonitor();
+  const { data, error } = loaded;
   return (
     <>
-      <PageHeader title="Cluster">{cluster && <span className="muted mono">{formatId(cluster.id)}</span>}</PageHeader>
-      <Await loaded={{ data: cluster, error }}>
-        {(known) => (
+      <PageHeader title="Cluster">{data && <span className="muted mono">{formatId(data.cluster.id)}</span>}</PageHeader>
+      <Await loaded={loaded}>
+        {({ cluster, history }) => (
           <div className={`stack ${error ? "stale" : ""}`}>
-            {!error && <Findings cluster={known} />}
-            <Standby cluster={known} />
-            <Summary cluster={known} />
-            <Members cluster={known} />
+            {!error && <Findings cluster={cluster} />}
+            <Standby cluster={cluster} />
+            <Summary cluster={cluster} />
+            <Members cluster={cluster} />
             <div className="charts">
               <LiveChart title="Rate" series={RATE} format={formatRate} history={history} />
               <LiveChart title="Latency" series={LATENCY} format={formatLatency} history={history} />
               <LiveChart title="Size" series={SIZE} format={formatBytes} history={history} />
             </div>
-            <Plugins cluster={known} />
+            <Plugins cluster={cluster} />
           </div>
         )}
       </Await>

@@ -9,7 +9,7 @@ export function Plugins({ cluster }: { cluster: Cluster }) {
   return (
     <Card title="Plugins">
       <div className="plugins" role="group" aria-label="Plugin versions" tabIndex={0}>
-        <table>
+        <table className="stacked">
           <thead>
             <tr>
               <th>Plugin</th>
@@ -23,7 +23,9 @@ export function Plugins({ cluster }: { cluster: Cluster }) {
               <tr key={name}>
                 <th scope="row">{name}</th>
                 {members.map((member) => (
-                  <td key={member.id}>{pluginsOf(member).get(name) ?? "–"}</td>
+                  <td key={member.id} data-label={labelOf(member)}>
+                    {pluginsOf(member).get(name) ?? "–"}
+                  </td>
                 ))}
               </tr>
             ))}

@@ -8,20 +8,11 @@ import { href } from "../lib/route";
 export interface KeysScope extends Permitted {
   /** The prefix at which the tree begins. */
   search: Bytes;
-  /** Changes with each refresh. */
-  version: number;
-  refresh: () => void;
 }
 
-export const KeysContext = createContext<KeysScope>({
-  readable: [],
-  writable: [],
-  search: "",
-  version: 0,
-  refresh: () => undefined,
-});
+export const KeysContext = createContext<KeysScope>({ readable: [], writable: [], search: "" });
 
-export type Target = { key?: Bytes; prefix?: Bytes; view?: "history" | "live" | "edit" | "new" };
+export type Target = { key?: Bytes; prefix?: Bytes; view?: "history" | "live" | "deleted" | "edit" | "new" };
 
 /** `link` makes URLs that keep the search. */
 export function useKeys(): KeysScope & { link: (target: Target) => string } {

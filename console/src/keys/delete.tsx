@@ -1,18 +1,22 @@
-import { useCallback, useState } from "react";
+import { useState } from "react";
 
 import { type Conflict, type KeyValue, list, remove, removeRange } from "../api/kv";
 import { type Bytes, escapeBytes } from "../lib/bytes";
 import { formatCount, plural } from "../lib/format";
-import { useAction, useLoad } from "../lib/load";
-import { prefixRange } from "../lib/ranges";
+import { refresh, useAction, useLoad } from "../lib/load";
+import { ALL_KEYS, prefixRange } from "../lib/ranges";
 import { navigate } from "../lib/route";
+import { Confirm } from "../ui/confirm";
 import { Dialog } from "../ui/dialog";
 import { Await, Notice, WriteFailure } from "../ui/states";
 import { ValueDiff } from "../values/diff";
 import { parentOf, useKeys } from "./context";
+import { listLevel } from "./level";
+
+const NAMED_KEYS = 100;
 
 function useLeave(path: Bytes, onClose: () => void): () => void {
-  const { link, refresh } = useKeys();
+  const { link } = useKeys();
   return () => {
     onClose();
     refresh();
@@ -49,24 +53,33 @@ export function DeleteKeyDialog({ read, onClose }: { read: KeyValue; onClose: ()
           <button className="button" onClick={onClose}>
             Cancel
           </button>
-          <button className="button danger solid" disabled={busy} onClick={confirm}>
+          <Confirm question={conflict} tone="danger solid" disabled={busy} onClick={confirm}>
             {current ? "Delete anyway" : "Delete"}
-          </button>
+          </Confirm>
         </div>
       </div>
     </Dialog>
   );
 }
 
+/** Names each key, or if they are too many, each entry of the prefix's first level. */
+async function listNames(prefix: Bytes, signal: AbortSignal) {
+  const { keys, count, revision } = await list(prefixRange(prefix), NAMED_KEYS, signal);
+  const { entries } =
+    count > keys.length
+      ? await listLevel(prefix, [ALL_KEYS], () => undefined, signal, revision)
+      : { entries: keys.map(({ key }) => ({ path: key, isPrefix: false, count: 1 })) };
+  const names = entries.map((one) => escapeBytes(one.path) + (one.isPrefix ? ` (${plural(one.count, "key")})` : ""));
+  const unnamed = entries.reduce((rest, one) => rest - one.count, count);
+  return { count, revision, names: unnamed > 0 ? [...names, `and ${formatCount(unnamed)} more`] : names };
+}
+
 /** Deletes no more keys than it has shown, unless the user allows that for a prefix that keeps growing. */
 export function DeletePrefixDialog({ prefix, onClose }: { prefix: Bytes; onClose: () => void }) {
   const [refusals, setRefusals] = useState(0);
   const [includesNew, setIncludesNew] = useState(false);
-  const load = useCallback(
-    async (signal: AbortSignal) => ({ ...(await list(prefixRange(prefix), 0, signal)), refusals }),
-    [prefix, refusals],
-  );
-  const counted = useLoad(load);
+  // The list must not change while the user reads it. The deletion is refused if it has grown.
+  const counted = useLoad((signal) => listNames(prefix, signal), { key: `${refusals}`, everyMs: Infinity });
   const { run, busy, error } = useAction();
   const leave = useLeave(prefix, onClose);
   const confirm = (countedAt: bigint) =>
@@ -80,11 +93,20 @@ export function DeletePrefixDialog({ prefix, onClose }: { prefix: Bytes; onClose
       <div className="stack">
         <p className="mono subject">{escapeBytes(prefix)}</p>
         <Await loaded={counted}>
-          {({ count }) => (
-            <p>
-              This deletes <strong>{plural(count, "key")}</strong>. Until the next compaction, each can be put back from
-              its history, if you know its name.
-            </p>
+          {({ count, names }) => (
+            <>
+              <p>
+                This deletes <strong>{plural(count, "key")}</strong>. Until the next compaction, the tab Deleted lists
+                them, and each can be put back.
+              </p>
+              <div className="mono subject doomed" role="list" aria-label="Keys to delete" tabIndex={0}>
+                {names.map((name) => (
+                  <div key={name} role="listitem">
+                    {name}
+                  </div>
+                ))}
+              </div>
+            </>
           )}
         </Await>
         {refusals > 0 && (
@@ -103,13 +125,14 @@ export function DeletePrefixDialog({ prefix, onClose }: { prefix: Bytes; onClose
           <button className="button" onClick={onClose}>
             Cancel
           </button>
-          <button
-            className="button danger solid"
+          <Confirm
+            question={data}
+            tone="danger solid"
             disabled={busy || !data?.count}
             onClick={() => data && confirm(data.revision)}
           >
             Delete {data && plural(data.count, "key")}
-          </button>
+          </Confirm>
         </div>
       </div>
     </Dialog>

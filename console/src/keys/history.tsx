@@ -1,10 +1,10 @@
-import { useCallback, useMemo, useState } from "react";
+import { useMemo, useState } from "react";
 
-import type { KeyValue } from "../api/kv";
+import { get, type KeyValue } from "../api/kv";
 import type { Bytes } from "../lib/bytes";
-import { formatBytes, formatCount, formatId } from "../lib/format";
-import { useLoad } from "../lib/load";
-import { Await, Failure } from "../ui/states";
+import { formatBytes, formatCount, formatLease } from "../lib/format";
+import { refresh, useLoad } from "../lib/load";
+import { Await, Failure, Notice } from "../ui/states";
 import { decodeValue } from "../values/decode";
 import { ValueDiff } from "../values/diff";
 import { ValueView } from "../values/view";
@@ -32,7 +32,7 @@ function Version({ kv, previous, onRestore }: { kv: KeyValue; previous?: KeyValu
           Version {formatCount(kv.version)}
           <span className="muted">
             revision {formatCount(kv.modRevision)} · {formatBytes(kv.value.length)}
-            {kv.lease && ` · lease ${formatId(kv.lease)}`}
+            {kv.lease && ` · lease ${formatLease(kv.lease)}`}
             {kv.version === 1 && " · created"}
           </span>
         </h3>
@@ -88,12 +88,9 @@ function Page(props: PageProps) {
   const { name, revision, current, onRestore, search } = props;
   const [showsOlder, setShowsOlder] = useState(false);
   // One step more than is shown, for the differences of the last one.
-  const load = useCallback(
-    (signal: AbortSignal) => readTimeline(name, revision, search.deletions, PAGE_STEPS + 1, signal),
-    [name, revision, search.deletions],
-  );
+  const load = (signal: AbortSignal) => readTimeline(name, revision, search.deletions, PAGE_STEPS + 1, signal);
   return (
-    <Await loaded={useLoad(load, { version: search.found })}>
+    <Await loaded={useLoad(load, { key: `${revision}`, version: search.found, everyMs: Infinity })}>
       {({ steps, before }) => {
         const older = steps[PAGE_STEPS];
         return (
@@ -127,9 +124,47 @@ function Page(props: PageProps) {
   );
 }
 
-export function History(props: HistoryProps) {
+function Timeline({ hasChanged, ...props }: HistoryProps & { hasChanged: boolean }) {
   // The search is costly for the server, so it waits for the user if there is something to show without it.
   const [isSearching, setSearching] = useState(props.current === undefined);
   const search = useSearch(props.name, props.revision, isSearching);
-  return <Page {...props} search={search} onSearch={isSearching ? undefined : () => setSearching(true)} />;
+  return (
+    <>
+      {(hasChanged || search.hasLater) && (
+        <Notice tone="warning">
+          This history is out of date: the key has changed since revision {formatCount(props.revision)}.{" "}
+          <button className="button" onClick={refresh}>
+            Show the newer versions
+          </button>
+        </Notice>
+      )}
+      <Page {...props} search={search} onSearch={isSearching ? undefined : () => setSearching(true)} />
+    </>
+  );
+}
+
+interface Props {
+  name: Bytes;
+  /** The key as the page has last read it. */
+  latest: { kv?: KeyValue; revision: bigint };
+  /** Undefined if the user may not write the key. */
+  onRestore?: (old: KeyValue, read?: KeyValue) => void;
+}
+
+/** It stays at the revision at which it was opened, because the versions of a busy key would move while one reads. */
+export function History({ name, latest, onRestore }: Props) {
+  return (
+    <Await loaded={useLoad((signal) => get(name, signal), { everyMs: Infinity })}>
+      {({ kv, revision }) => (
+        <Timeline
+          key={revision}
+          name={name}
+          revision={revision}
+          current={kv}
+          hasChanged={latest.revision !== revision && latest.kv?.modRevision !== kv?.modRevision}
+          onRestore={onRestore && ((old) => onRestore(old, kv))}
+        />
+      )}
+    </Await>
+  );
 }

@@ -1,8 +1,8 @@
-import { useCallback, useMemo, useState } from "react";
+import { useMemo, useState } from "react";
 
 import { get, type KeyValue } from "../api/kv";
 import type { Bytes } from "../lib/bytes";
-import { formatBytes, formatCount, formatId } from "../lib/format";
+import { formatBytes, formatCount, formatLease } from "../lib/format";
 import { useLoad } from "../lib/load";
 import { covers, keyRange } from "../lib/ranges";
 import { href } from "../lib/route";
@@ -16,6 +16,7 @@ import { Editor } from "./editor";
 import { History } from "./history";
 import { LiveView } from "./live";
 import { RestoreDialog } from "./restore";
+import { useUnsaved } from "./unsaved";
 
 function Facts({ kv, value }: { kv: KeyValue; value: Decoded }) {
   return (
@@ -26,38 +27,37 @@ function Facts({ kv, value }: { kv: KeyValue; value: Decoded }) {
       <span title={`Created at revision ${formatCount(kv.createRevision)}`}>
         revision {formatCount(kv.modRevision)}
       </span>
-      {kv.lease && <a href={href("leases", { id: formatId(kv.lease) })}>lease {formatId(kv.lease)}</a>}
+      {kv.lease && <a href={href("leases", { id: formatLease(kv.lease) })}>lease {formatLease(kv.lease)}</a>}
     </>
   );
 }
 
 export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
-  const { link, version, writable } = useKeys();
+  const { link, readable, writable } = useKeys();
   const [deleting, setDeleting] = useState<KeyValue>();
   const [restoring, setRestoring] = useState<{ old: KeyValue; read?: KeyValue }>();
-  const load = useCallback((signal: AbortSignal) => get(name, signal), [name]);
-  // Another tab may have shown a newer version, so each tab reads the key again.
-  const loaded = useLoad(load, { version: `${version} ${view ?? ""}` });
+  // An editor must begin with the stored value, so it is not given one that was read before it was opened.
+  const loaded = useLoad((signal) => get(name, signal), {
+    key: `${view === "edit"} ${covers(readable, keyRange(name))}`,
+    version: view,
+  });
+  const unsaved = useUnsaved(name, false);
   const kv = loaded.data?.kv;
   const value = useMemo(() => kv && decodeValue(kv.key, kv.value), [kv]);
   const isWritable = covers(writable, keyRange(name));
   // An edit without the schema would damage these.
   const isEditable = isWritable && value && value.format !== "protobuf" && value.format !== "encrypted";
-  // An open editor stays, with its input, if the key is deleted meanwhile.
-  const [edited, setEdited] = useState<{ read: KeyValue; isSecret: boolean }>();
-  const mayEdit = view === "edit" && (kv ? isEditable : isWritable);
-  if (!mayEdit && edited) setEdited(undefined);
-  if (mayEdit && kv && value && edited?.read !== kv) setEdited({ read: kv, isSecret: value.isSecret });
 
-  const body = ({ revision }: { revision: bigint }) => {
+  const body = (latest: { kv?: KeyValue; revision: bigint }) => {
     if (view === "history") {
-      const onRestore = isWritable ? (old: KeyValue) => setRestoring({ old, read: kv }) : undefined;
-      return <History key={revision} name={name} revision={revision} current={kv} onRestore={onRestore} />;
+      const onRestore = isWritable ? (old: KeyValue, read?: KeyValue) => setRestoring({ old, read }) : undefined;
+      return <History name={name} latest={latest} onRestore={onRestore} />;
     }
-    if (edited) {
+    // An editor stays, with its input, if the key is deleted meanwhile.
+    if (view === "edit" && (isEditable || unsaved)) {
       return (
-        <Masked isSecret={edited.isSecret}>
-          <Editor name={name} read={edited.read} />
+        <Masked isSecret={Boolean(value?.isSecret || unsaved?.isSecret)}>
+          <Editor name={name} stored={kv} />
         </Masked>
       );
     }

@@ -21,22 +21,25 @@ export interface LevelPage {
   next?: Bytes;
 }
 
+/** The path of the entry directly below `prefix` that holds `key`. */
+export const entryOf = (key: Bytes, prefix: Bytes): Bytes =>
+  key.slice(0, key.indexOf("/", prefix.length) + 1 || undefined);
+
 /**
- * The entries directly below `prefix`, beginning at the key `from`, all at one revision. That takes a round trip for
+ * The first entries directly below `prefix` that lie in `ranges`, all at one revision. That takes a round trip for
  * each large prefix, so on a slow connection `onProgress` is given the entries that are complete so far.
  */
 export async function listLevel(
   prefix: Bytes,
-  from: Bytes,
-  readable: KeyRange[],
+  ranges: KeyRange[],
   onProgress: (entries: Entry[]) => void,
   signal: AbortSignal,
+  revision = 0n,
 ): Promise<LevelPage> {
   const entries: Entry[] = [];
   let reportedMs = performance.now();
-  let revision = 0n;
   let limit = PAGE_ENTRIES + 1;
-  for (const range of clip(clip(readable, prefixRange(prefix)), { begin: from })) {
+  for (const range of clip(ranges, prefixRange(prefix))) {
     // The keys that the last response left out. Those that the next one does not count were skipped.
     let remaining = 0;
     for (let rest = range; ;) {
@@ -46,11 +49,10 @@ export async function listLevel(
       if (last && remaining > 0) last.count += remaining - batch.count;
       const known = entries.length;
       for (const { key } of batch.keys) {
-        const slash = key.indexOf("/", prefix.length);
-        const path = slash < 0 ? key : key.slice(0, slash + 1);
+        const path = entryOf(key, prefix);
         if (last?.path !== path) {
           if (entries.length === PAGE_ENTRIES) return { entries, next: key };
-          entries.push((last = { path, isPrefix: slash >= 0, count: 0 }));
+          entries.push((last = { path, isPrefix: key.includes("/", prefix.length), count: 0 }));
         }
         last.count++;
       }

@@ -1,17 +1,19 @@
-import { useCallback, useState } from "react";
+import { useState } from "react";
 
 import { list, type Listing } from "../api/kv";
 import { type Bytes, escapeBytes } from "../lib/bytes";
 import { formatBytes, formatCount, plural } from "../lib/format";
 import { useLoad } from "../lib/load";
 import { clip, covers, type KeyRange, prefixRange } from "../lib/ranges";
+import { href } from "../lib/route";
 import { readSize } from "../space/usage";
 import { Icon } from "../ui/icon";
 import { Breadcrumbs, Tabs } from "../ui/layout";
-import { RangeLink } from "../ui/range";
+import { RangeList } from "../ui/range";
 import { Await, Placeholder } from "../ui/states";
 import { useKeys } from "./context";
 import { DeletePrefixDialog } from "./delete";
+import { DeletedView } from "./deleted";
 import { Editor } from "./editor";
 import { LiveView } from "./live";
 
@@ -21,14 +23,10 @@ const MAX_SIZED = 100_000;
 
 function KeyTable({ prefix, listing: { keys, count } }: { prefix: Bytes; listing: Listing }) {
   const { link } = useKeys();
-  // What the user has typed may be the name of a deleted key, which no listing has.
-  const history = prefix !== "" && keys[0]?.key !== prefix && (count === 0 || !prefix.endsWith("/")) && (
-    <a href={link({ key: prefix, view: "history" })}>Look for a deleted key of this name</a>
-  );
   if (count === 0)
     return (
       <Placeholder icon="key" title="There are no keys here">
-        {history}
+        <a href={link({ prefix, view: "deleted" })}>Look for a deleted key</a>
       </Placeholder>
     );
   return (
@@ -56,7 +54,6 @@ function KeyTable({ prefix, listing: { keys, count } }: { prefix: Bytes; listing
       {count > keys.length && (
         <p className="muted footnote">The tree has the other {plural(count - keys.length, "key")}.</p>
       )}
-      {history && <p className="footnote">{history}</p>}
     </>
   );
 }
@@ -71,30 +68,28 @@ function Restricted({ parts }: { parts: KeyRange[] }) {
   }
   return (
     <Placeholder icon="lock" title="You may read only some of these keys">
-      {parts.slice(0, LISTED).map((range) => (
-        <p key={range.begin}>
-          <RangeLink range={range} />
-        </p>
-      ))}
+      <RangeList ranges={parts} />
     </Placeholder>
   );
 }
 
 function Size({ prefix }: { prefix: Bytes }) {
-  const load = useCallback((signal: AbortSignal) => readSize(prefix, signal), [prefix]);
-  const { data } = useLoad(load, { version: useKeys().version });
-  return data ? <span title="Without history">{formatBytes(data)}</span> : null;
+  const { data } = useLoad((signal) => readSize(prefix, signal));
+  return data ? (
+    <a href={href("space", { prefix })} title="Without history">
+      {formatBytes(data)}
+    </a>
+  ) : null;
 }
 
 export function PrefixPane({ prefix, view }: { prefix: Bytes; view?: string }) {
-  const { link, readable, writable, isRoot, version } = useKeys();
+  const { link, readable, writable } = useKeys();
   const [isDeleting, setDeleting] = useState(false);
   const isReadable = covers(readable, prefixRange(prefix));
-  const load = useCallback(
-    async (signal: AbortSignal) => (isReadable ? list(prefixRange(prefix), LISTED, signal) : undefined),
-    [prefix, isReadable],
-  );
-  const listing = useLoad(load, { version });
+  const listing = useLoad(async (signal) => (isReadable ? list(prefixRange(prefix), LISTED, signal) : undefined), {
+    key: `${isReadable}`,
+    version: view,
+  });
   return (
     <>
       <header>
@@ -102,7 +97,7 @@ export function PrefixPane({ prefix, view }: { prefix: Bytes; view?: string }) {
           <h2>{prefix ? <Breadcrumbs path={prefix} link={(parent) => link({ prefix: parent })} /> : "All keys"}</h2>
           <p className="muted facts">
             {listing.data && <span>{plural(listing.data.count, "key")}</span>}
-            {isRoot && listing.data && listing.data.count <= MAX_SIZED && <Size prefix={prefix} />}
+            {listing.data && listing.data.count <= MAX_SIZED && <Size prefix={prefix} />}
           </p>
         </div>
         {clip(writable, prefixRange(prefix)).length > 0 && (
@@ -119,15 +114,18 @@ export function PrefixPane({ prefix, view }: { prefix: Bytes; view?: string }) {
       </header>
       <Tabs
         tabs={[
-          { label: "Contents", href: link({ prefix }), isCurrent: view !== "live" && view !== "new" },
+          { label: "Contents", href: link({ prefix }), isCurrent: view === undefined },
+          { label: "Deleted", href: link({ prefix, view: "deleted" }), isCurrent: view === "deleted" },
           { label: "Live", href: link({ prefix, view: "live" }), isCurrent: view === "live" },
         ]}
       />
       <div className="pane-body">
         {view === "new" ? (
-          <Editor name={prefix} />
+          <Editor name={prefix} isNew />
         ) : !isReadable ? (
           <Restricted parts={clip(readable, prefixRange(prefix))} />
+        ) : view === "deleted" ? (
+          <DeletedView prefix={prefix} />
         ) : view === "live" ? (
           <LiveView range={prefixRange(prefix)} />
         ) : (

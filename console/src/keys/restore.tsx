@@ -2,9 +2,10 @@ import { useState } from "react";
 
 import { type Conflict, type KeyValue, put } from "../api/kv";
 import { escapeBytes } from "../lib/bytes";
-import { formatCount, formatId } from "../lib/format";
-import { useAction } from "../lib/load";
+import { formatCount, formatLease } from "../lib/format";
+import { refresh, useAction } from "../lib/load";
 import { navigate } from "../lib/route";
+import { Confirm } from "../ui/confirm";
 import { Dialog } from "../ui/dialog";
 import { Notice, WriteFailure } from "../ui/states";
 import { ValueDiff } from "../values/diff";
@@ -13,15 +14,15 @@ import { useKeys } from "./context";
 /** The old lease is not attached again: it has usually ended, or belongs to a client that no longer expects the key. */
 function describeLease(old: KeyValue, current?: KeyValue): string {
   const future = current?.lease
-    ? `The key keeps its present lease ${formatId(current.lease)}, and expires with that.`
+    ? `The key keeps its present lease ${formatLease(current.lease)}, and expires with that.`
     : "The key will have no lease, and will not expire.";
   if (!old.lease || old.lease === current?.lease) return future;
-  return `${future} This version had the lease ${formatId(old.lease)}, which is not attached again.`;
+  return `${future} This version had the lease ${formatLease(old.lease)}, which is not attached again.`;
 }
 
 /** Writes the value of `old` as a new version, if the key is still as `read`. Without `read`, it must not exist. */
 export function RestoreDialog({ old, read, onClose }: { old: KeyValue; read?: KeyValue; onClose: () => void }) {
-  const { link, refresh } = useKeys();
+  const { link } = useKeys();
   const [conflict, setConflict] = useState<Conflict>();
   const { run, busy, error } = useAction();
   const current = conflict ? conflict.current : read;
@@ -55,9 +56,9 @@ export function RestoreDialog({ old, read, onClose }: { old: KeyValue; read?: Ke
           <button className="button" onClick={onClose}>
             Cancel
           </button>
-          <button className={conflict ? "button danger" : "button primary"} disabled={busy} onClick={confirm}>
+          <Confirm question={conflict} tone={conflict ? "danger" : "primary"} disabled={busy} onClick={confirm}>
             {conflict ? "Put back anyway" : "Put back"}
-          </button>
+          </Confirm>
         </div>
       </div>
     </Dialog>

@@ -52,6 +52,8 @@ export interface Search {
   /** In ascending order. The array stays the same one while it grows. */
   deletions: bigint[];
   found: number;
+  /** The key has been deleted again since. */
+  hasLater?: boolean;
   /** The server no longer has the changes before this revision. */
   compacted?: bigint;
   error?: ApiError;
@@ -72,12 +74,12 @@ export function useSearch(key: Bytes, revision: bigint, isOn: boolean): Search {
     const listener = {
       onChanges: (changes: Change[]) => {
         for (const { kv } of changes) if (kv.modRevision <= revision) deletions.push(kv.modRevision);
-        update({ found: deletions.length });
+        update({ found: deletions.length, hasLater: changes.some(({ kv }) => kv.modRevision > revision) });
       },
       onGap: (compacted: bigint) => update({ compacted }),
     };
-    const options = { start_revision: "1", filters: ["NOPUT"], prev_kv: false };
-    watch(keyRange(key), listener, controller.signal, options).catch((thrown: unknown) =>
+    const options = { filters: ["NOPUT"], prev_kv: false };
+    watch(keyRange(key), { first: 1n }, listener, controller.signal, options).catch((thrown: unknown) =>
       update({ error: toApiError(thrown) }),
     );
     return () => {

@@ -1,13 +1,14 @@
-import { type KeyboardEvent, useCallback, useEffect, useRef, useState } from "react";
+import { type KeyboardEvent, useEffect, useRef, useState } from "react";
 
 import { type Bytes, escapeBytes } from "../lib/bytes";
 import { formatCount } from "../lib/format";
 import { useLoad } from "../lib/load";
+import { ALL_KEYS, clip, covers } from "../lib/ranges";
 import { navigate } from "../lib/route";
 import { Icon } from "../ui/icon";
 import { Failure, Loading, Placeholder } from "../ui/states";
 import { useKeys } from "./context";
-import { type Entry, listLevel } from "./level";
+import { type Entry, entryOf, listLevel } from "./level";
 
 const MAX_INDENT = 12;
 // A tree may contain only items, so a message is one too. It takes no focus.
@@ -81,25 +82,38 @@ function Item({ entry, isOnly, prefix, depth, selection }: LevelProps & { entry:
   );
 }
 
-/** One page of a level, followed by the next page once the user asks for it. */
-function Level({ from, ...level }: LevelProps & { from: Bytes }) {
-  const { prefix, depth } = level;
-  const { readable, version } = useKeys();
+/**
+ * One page of a level, followed by the next page once the user asks for it. If the selection comes later, a page
+ * begins there too, so that the entries in between need not be read.
+ */
+function Level({ from, until, ...level }: LevelProps & { from: Bytes; until?: Bytes }) {
+  const { prefix, depth, selection } = level;
+  const { readable } = useKeys();
   const [showsNext, setShowsNext] = useState(false);
+  const [jump, setJump] = useState<Bytes>();
   const [early, setEarly] = useState<Entry[]>([]);
-  const load = useCallback(
-    (signal: AbortSignal) => listLevel(prefix, from, readable, setEarly, signal),
-    [prefix, from, readable],
-  );
-  const { data, error } = useLoad(load, { version });
+  const end = jump ?? until;
+  const ranges = clip(readable, { begin: from, end });
+  const { data, error } = useLoad((signal) => listLevel(prefix, ranges, setEarly, signal), {
+    version: JSON.stringify(ranges),
+  });
+  const selected = selection.path.startsWith(prefix) ? entryOf(selection.path, prefix) : "";
+  const next = data?.next === undefined ? undefined : entryOf(data.next, prefix);
+  const hasNext = next !== undefined && (end === undefined || next < end);
+  if (hasNext && !showsNext && selected >= next && (end === undefined || selected < end)) {
+    if (jump === undefined) setJump(selected);
+    else setShowsNext(true);
+  }
   const isRoot = depth === 0 && from === "";
-  const entries = data?.entries ?? early;
+  const entries = data?.entries ?? (error?.isFinal ? [] : early);
 
   if (isRoot && entries.length === 0) {
     return (
       <div {...NOTE}>
         {data ? (
-          <Placeholder icon="search" title={prefix ? "No keys with this prefix" : "No keys"} />
+          <Placeholder icon="search" title={prefix ? "No keys with this prefix" : "No keys"}>
+            {!covers(readable, ALL_KEYS) && "Only those that you may read are listed."}
+          </Placeholder>
         ) : error ? (
           <Failure error={error} denied="Search for a prefix that you may read." />
         ) : (
@@ -123,9 +137,9 @@ function Level({ from, ...level }: LevelProps & { from: Bytes }) {
           {error ? error.message : "Loading…"}
         </div>
       )}
-      {data?.next !== undefined &&
+      {hasNext &&
         (showsNext ? (
-          <Level from={data.next} {...level} />
+          <Level from={next} until={end} {...level} />
         ) : (
           <div
             role="treeitem"
@@ -139,6 +153,7 @@ function Level({ from, ...level }: LevelProps & { from: Bytes }) {
             Show more
           </div>
         ))}
+      {jump !== undefined && <Level from={jump} until={until} {...level} />}
     </>
   );
 }

@@ -1,73 +1,30 @@
 import "./leases.css";
 
-import { useCallback, useState } from "react";
+import { type ReactNode, useState } from "react";
 
-import { call } from "../api/session";
-import { type Bytes, escapeBytes, fromBase64 } from "../lib/bytes";
-import { formatClock, formatCount, formatDuration, formatId, plural } from "../lib/format";
+import { type Bytes, escapeBytes } from "../lib/bytes";
+import { formatCount, formatDuration, formatLease, plural } from "../lib/format";
 import { useLoad } from "../lib/load";
 import { href, type Route } from "../lib/route";
-import { useNow } from "../lib/time";
-import { Card, Meter, PageHeader, pageOf, Pager } from "../ui/layout";
+import { Card, Meter, PageHeader, pageOf, Pager, Search } from "../ui/layout";
 import { Await, Placeholder } from "../ui/states";
+import { findLeases, type Found, listLeases, PAGE_LEASES, parseId, readKeys, readTerm, type Term } from "./leases";
 
 const POLL_MS = 3000;
-const PAGE_LEASES = 20;
 const PAGE_KEYS = 200;
-const LEASES_PER_POLL = 100;
 
-interface WireLease {
-  TTL?: string;
-  grantedTTL?: string;
-  keys?: string[];
-}
+/** The API cannot divide a list into pages. A longer one is read less often, so that its cost does not grow. */
+const listPause = (list: unknown[]) => Math.max(50 * list.length, 5000);
 
-interface Term {
-  /** Undefined if the lease has ended. */
-  leftSeconds?: number;
-  grantedSeconds: number;
-  receivedMs: number;
-}
-
-interface Listing {
-  ids: string[];
-  time: number;
-}
-
-async function listLeases(signal: AbortSignal): Promise<Listing> {
-  const { leases = [] } = await call<{ leases?: { ID: string }[] }>("lease/leases", {}, signal);
-  // The server sorts by expiry, which would make the rows jump with each renewal.
-  const ids = leases.map(({ ID }) => ID).sort((a, b) => a.length - b.length || Number(a > b) - Number(a < b));
-  return { ids, time: Date.now() };
-}
-
-/** The API can only list all leases. A longer list is read less often, so that its cost per second does not grow. */
-const listPause = ({ ids }: Listing) => POLL_MS * Math.max(ids.length / LEASES_PER_POLL, 1);
-
-/** Polls the time, but reads the keys only once, because a lease may have very many. */
+/** The time is shown as it was read. Counting it down would end leases that are renewed, or that an outage extends. */
 function useLease(id: string) {
-  const loadTerm = useCallback(
-    async (signal: AbortSignal): Promise<Term> => {
-      const { TTL = 0, grantedTTL = 0 } = await call<WireLease>("lease/timetolive", { ID: id }, signal);
-      const leftSeconds = Number(TTL) < 0 ? undefined : Number(TTL);
-      return { leftSeconds, grantedSeconds: Number(grantedTTL), receivedMs: performance.now() };
-    },
-    [id],
-  );
-  const loadKeys = useCallback(
-    async (signal: AbortSignal): Promise<Bytes[]> => {
-      const { keys = [] } = await call<WireLease>("lease/timetolive", { ID: id, keys: true }, signal);
-      return keys.map((key) => fromBase64(key)).sort();
-    },
-    [id],
-  );
-  return { term: useLoad(loadTerm, { everyMs: POLL_MS }), keys: useLoad(loadKeys) };
+  const term = useLoad((signal) => readTerm(id, signal), { everyMs: POLL_MS });
+  const hasEnded = term.data !== undefined && term.data.leftSeconds === undefined;
+  return { term, keys: useLoad((signal) => readKeys(id, signal), { everyMs: listPause, version: hasEnded }) };
 }
 
-function TimeLeft({ term: { leftSeconds, grantedSeconds, receivedMs } }: { term: Term }) {
-  const now = useNow();
-  if (leftSeconds === undefined) return <span className="badge error">expired or revoked</span>;
-  const left = Math.max(leftSeconds - Math.floor((now - receivedMs) / 1000), 0);
+function TimeLeft({ term: { leftSeconds: left, grantedSeconds } }: { term: Term }) {
+  if (left === undefined) return <span className="badge error">expired or revoked</span>;
   return (
     <div className="time-left">
       {formatDuration(left)} <span className="muted">of {formatDuration(grantedSeconds)}</span>
@@ -82,41 +39,27 @@ const KeyLink = ({ name }: { name: Bytes }) => (
   </a>
 );
 
-function LeaseRow({ id }: { id: string }) {
+function LeaseRow({ id, found }: { id: string; found?: Bytes }) {
   const { term, keys } = useLease(id);
-  const [first] = keys.data ?? [];
+  const key = found ?? keys.data?.[0];
   return (
     <tr>
-      <td className="mono">
-        <a href={href("leases", { id: formatId(id) })}>{formatId(id)}</a>
-      </td>
+      <th scope="row" className="mono">
+        <a href={href("leases", { id: formatLease(id) })}>{formatLease(id)}</a>
+      </th>
       <td>{term.data ? <TimeLeft term={term.data} /> : (term.error?.message ?? "…")}</td>
-      <td className="number">{keys.data && formatCount(keys.data.length)}</td>
-      <td className="ellipsis">{first === undefined ? keys.error?.message : <KeyLink name={first} />}</td>
+      <td data-label="Keys" className="number">
+        {keys.data && formatCount(keys.data.length)}
+      </td>
+      <td className="ellipsis">{key === undefined ? keys.error?.message : <KeyLink name={key} />}</td>
     </tr>
   );
 }
 
-function LeaseTable({ ids, time, page: parameter, onRefresh }: Listing & { page?: string; onRefresh: () => void }) {
-  if (ids.length === 0) {
-    return (
-      <Placeholder icon="clock" title="There are no leases">
-        A lease deletes its keys when it is not renewed in time.
-      </Placeholder>
-    );
-  }
-  const page = pageOf(parameter, PAGE_LEASES, ids.length);
-  const age = ids.length > LEASES_PER_POLL && (
-    <div className="toolbar">
-      <span className="muted">Listed at {formatClock(time)}</span>
-      <button className="button" onClick={onRefresh}>
-        Refresh
-      </button>
-    </div>
-  );
+function LeaseTable(props: { title: string; leases: Found["leases"]; children: ReactNode }) {
   return (
-    <Card title={plural(ids.length, "lease")} aside={age}>
-      <table className="fixed leases">
+    <Card title={props.title}>
+      <table className="fixed stacked leases">
         <thead>
           <tr>
             <th>ID</th>
@@ -126,22 +69,58 @@ function LeaseTable({ ids, time, page: parameter, onRefresh }: Listing & { page?
           </tr>
         </thead>
         <tbody>
-          {ids.slice(page * PAGE_LEASES, (page + 1) * PAGE_LEASES).map((id) => (
-            <LeaseRow key={id} id={id} />
+          {props.leases.map(({ id, key }) => (
+            <LeaseRow key={id} id={id} found={key} />
           ))}
         </tbody>
       </table>
-      <Pager page={page} size={PAGE_LEASES} total={ids.length} link={(to) => href("leases", { page: `${to}` })} />
+      {props.children}
     </Card>
   );
 }
 
-function LeaseList({ page }: { page?: string }) {
-  const [version, setVersion] = useState(0);
-  const denied = "Listing the leases needs permission to read all of their keys. Each key links to its own lease.";
+function AllLeases({ page: parameter }: { page?: string }) {
+  const denied = "Listing the leases needs permission to read all of their keys. Search for a key to find its lease.";
   return (
-    <Await loaded={useLoad(listLeases, { everyMs: listPause, version })} denied={denied}>
-      {(listing) => <LeaseTable {...listing} page={page} onRefresh={() => setVersion(version + 1)} />}
+    <Await loaded={useLoad(listLeases, { everyMs: listPause })} denied={denied}>
+      {(ids) => {
+        const page = pageOf(parameter, PAGE_LEASES, ids.length);
+        const leases = ids.slice(page * PAGE_LEASES, (page + 1) * PAGE_LEASES).map((id) => ({ id }));
+        return ids.length === 0 ? (
+          <Placeholder icon="clock" title="There are no leases">
+            A lease deletes its keys when it is not renewed in time.
+          </Placeholder>
+        ) : (
+          <LeaseTable title={plural(ids.length, "lease")} leases={leases}>
+            <Pager page={page} size={PAGE_LEASES} total={ids.length} link={(to) => href("leases", { page: `${to}` })} />
+          </LeaseTable>
+        );
+      }}
+    </Await>
+  );
+}
+
+function describeKeys({ keyCount, leases }: Found): string {
+  if (keyCount === undefined) return "Your roles do not let you read such a key.";
+  if (keyCount === 0) return "No lease has this ID, and no key begins with it.";
+  if (keyCount <= PAGE_LEASES) return leases.length > 0 ? "" : `${plural(keyCount, "key")} found, without a lease.`;
+  return `Only the first ${PAGE_LEASES} of ${plural(keyCount, "key")} were looked at. Type more of the name.`;
+}
+
+function FoundLeases({ search }: { search: Bytes }) {
+  return (
+    <Await loaded={useLoad((signal) => findLeases(search, signal), { key: search })}>
+      {(found) =>
+        found.leases.length === 0 ? (
+          <Placeholder icon="search" title="No lease was found">
+            {describeKeys(found)}
+          </Placeholder>
+        ) : (
+          <LeaseTable title={`${plural(found.leases.length, "lease")} found`} leases={found.leases}>
+            {(found.keyCount ?? 0) > PAGE_LEASES && <p className="padded muted">{describeKeys(found)}</p>}
+          </LeaseTable>
+        )
+      }
     </Await>
   );
 }
@@ -151,7 +130,7 @@ function LeaseDetails({ id }: { id: string }) {
   const [shown, setShown] = useState(PAGE_KEYS);
   return (
     <div className="stack">
-      <Card title="Time left">
+      <Card title="Time left" aside={<span className="mono">{formatLease(id)}</span>}>
         <div className="padded">
           <Await loaded={term}>{(data) => <TimeLeft term={data} />}</Await>
         </div>
@@ -177,20 +156,20 @@ function LeaseDetails({ id }: { id: string }) {
   );
 }
 
-export function LeasesPage({ params: { id, page } }: Pick<Route, "params">) {
-  const [, sign, digits] = /^(-?)([0-9a-f]{1,16})$/i.exec(id ?? "") ?? [];
+export function LeasesPage({ params: { id, page, search = "" } }: Pick<Route, "params">) {
+  const decimal = parseId(id ?? "");
   return (
     <>
-      <PageHeader title="Leases">
-        {id && <a href={href("leases")}>All leases</a>}
-        {digits && <span className="mono">{id}</span>}
-      </PageHeader>
-      {digits ? (
-        <LeaseDetails key={id} id={`${sign ?? ""}${BigInt("0x" + digits)}`} />
+      <PageHeader title="Leases">{(id || search) && <a href={href("leases")}>All leases</a>}</PageHeader>
+      <Search label="Search by key or lease ID" value={search} link={(text) => href("leases", { search: text })} />
+      {decimal ? (
+        <LeaseDetails key={decimal} id={decimal} />
       ) : id ? (
         <Placeholder icon="warning" title="A lease ID has up to 16 hexadecimal digits" />
+      ) : search ? (
+        <FoundLeases search={search} />
       ) : (
-        <LeaseList page={page} />
+        <AllLeases page={page} />
       )}
     </>
   );

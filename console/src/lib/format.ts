@@ -47,8 +47,21 @@ export function formatPercent(part: number, whole: number): string {
   return percent > 0 && percent < 1 ? "<1%" : `${Math.round(percent)}%`;
 }
 
-/** A member's or a lease's ID, which the API gives in decimal and the tools print in hexadecimal. */
+/** The use of a quota, rounded down as `quoratectl status` does, so that 100% means full. */
+export function formatUse(used: number, quota: number): string {
+  const percent = (100 * used) / quota;
+  return percent > 0 && percent < 1 ? "<1%" : `${Math.floor(percent)}%`;
+}
+
+/** An ID, which the API gives in decimal and the tools print in hexadecimal. */
 export const formatId = (decimal: string): string => BigInt(decimal).toString(16);
+
+/** With leading zeros, as the tools print it. */
+export const formatLease = (decimal: string): string =>
+  formatId(decimal).replace(
+    /^(-?)(.*)/,
+    (_, sign: string, digits: string) => sign + digits.padStart(16 - sign.length, "0"),
+  );
 
 export const formatClock = (unixMs: number): string => new Date(unixMs).toLocaleTimeString("en-GB");
 

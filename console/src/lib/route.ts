@@ -1,5 +1,6 @@
 // Views are named in the URL's fragment, so that keys do not reach the logs of proxies.
 import { type Bytes, escapeBytes, unescapeBytes } from "./bytes";
+import { refresh } from "./load";
 import { Store } from "./store";
 
 export interface Route {
@@ -24,6 +25,12 @@ export function href(page: string, params: Route["params"] = {}): string {
   return `#/${page}${query.length > 0 ? "?" : ""}${query.join("&")}`;
 }
 
+/** Going to the view that is shown reads it again. */
 export function navigate(target: string): void {
-  location.hash = target;
+  if (new URL(target, location.href).href === location.href) refresh();
+  else location.hash = target;
 }
+
+addEventListener("click", ({ target }) => {
+  if (target instanceof Element && target.closest("a")?.href === location.href) refresh();
+});

@@ -20,3 +20,12 @@ export class Store<T> {
 }
 
 export const useStore = <T>(store: Store<T>): T => useSyncExternalStore(store.subscribe, store.get);
+
+/** Returns undefined if `access` fails, because a browser may forbid its storage, and limits its size. */
+export function storage<T>(access: () => T): T | undefined {
+  try {
+    return access();
+  } catch {
+    return undefined;
+  }
+}

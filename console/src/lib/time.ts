@@ -19,12 +19,12 @@ export async function pause(ms: number, signal: AbortSignal): Promise<void> {
   while (document.hidden && !signal.aborted) await sleep(500, signal);
 }
 
-/** Renders the component again every second. Returns performance.now(). */
+/** Renders the component again every second. Returns Date.now(). */
 export function useNow(): number {
   const [, setTicks] = useState(0);
   useEffect(() => {
     const timer = setInterval(() => setTicks((ticks) => ticks + 1), 1000);
     return () => clearInterval(timer);
   }, []);
-  return performance.now();
+  return Date.now();
 }

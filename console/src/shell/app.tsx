@@ -5,21 +5,23 @@ import { Component, type ReactNode, useEffect, useRef } from "react";
 import { AccessPage } from "../access/page";
 import { identify, logOut, session } from "../api/session";
 import { ClientsPage } from "../clients/page";
-import { findProblems } from "../cluster/findings";
-import { monitor, runMonitor } from "../cluster/monitor";
+import { distinctProblems } from "../cluster/findings";
+import { MonitorContext, useMonitor, usePolledCluster } from "../cluster/monitor";
 import { ClusterPage } from "../cluster/page";
 import { KeysPage } from "../keys/page";
 import { LeasesPage } from "../leases/page";
 import { escapeText } from "../lib/bytes";
 import { plural } from "../lib/format";
+import { useLoad } from "../lib/load";
 import { href, route } from "../lib/route";
 import { useStore } from "../lib/store";
 import { SpacePage } from "../space/page";
+import { ignoreRepeatedClick } from "../ui/confirm";
 import { Icon } from "../ui/icon";
 import { Placeholder } from "../ui/states";
 import { isDark, toggleTheme } from "../ui/theme";
 import { LoginDialog } from "./login";
-import { LostMember } from "./lost";
+import { StaleNotice } from "./stale";
 
 const PAGES = [
   { id: "cluster", title: "Cluster", icon: "cluster", View: ClusterPage },
@@ -46,11 +48,11 @@ class Boundary extends Component<{ children: ReactNode }, { message?: string }> 
 }
 
 function Health() {
-  const { cluster, error } = useStore(monitor);
+  const { data, error } = useMonitor();
   const { needsLogin } = useStore(session);
   // Without a valid token, the last state may be out of date.
-  if (!cluster || needsLogin) return null;
-  const findings = findProblems(cluster, Date.now());
+  if (!data || needsLogin) return null;
+  const findings = distinctProblems(data.cluster, Date.now());
   const tone = error || findings[0]?.isError ? "error" : findings.length > 0 ? "warning" : "good";
   return (
     <a href={href("cluster")}>
@@ -105,33 +107,31 @@ export function App() {
   const { needsLogin, hasToken } = useStore(session);
   const main = useRef<HTMLElement>(null);
   const current = PAGES.find(({ id }) => id === page);
-  useEffect(() => {
-    const controller = new AbortController();
-    void identify(controller.signal);
-    void runMonitor(controller.signal);
-    return () => controller.abort();
-  }, []);
+  const monitor = usePolledCluster(page === "cluster");
+  useLoad(identify, { everyMs: Infinity });
   useEffect(() => {
     document.title = current ? `${current.title} · Quorate` : "Quorate";
   }, [current]);
 
   return (
-    <div className="shell">
-      <button className="button skip" onClick={() => main.current?.focus()}>
-        Skip to the content
-      </button>
-      <Sidebar current={page} />
-      <main ref={main} tabIndex={-1}>
-        <LostMember />
-        <Boundary key={page}>
-          {needsLogin && !hasToken ? null : current ? (
-            <current.View params={params} />
-          ) : (
-            <Placeholder icon="search" title="There is no such page" />
-          )}
-        </Boundary>
-      </main>
-      {needsLogin && <LoginDialog />}
-    </div>
+    <MonitorContext.Provider value={monitor}>
+      <div className="shell" onClickCapture={ignoreRepeatedClick}>
+        <button className="button skip" onClick={() => main.current?.focus()}>
+          Skip to the content
+        </button>
+        <Sidebar current={page} />
+        <main ref={main} tabIndex={-1}>
+          <StaleNotice />
+          <Boundary key={page}>
+            {needsLogin && !hasToken ? null : current ? (
+              <current.View params={params} />
+            ) : (
+              <Placeholder icon="search" title="There is no such page" />
+            )}
+          </Boundary>
+        </main>
+        {needsLogin && <LoginDialog />}
+      </div>
+    </MonitorContext.Provider>
   );
 }

@@ -1,37 +1,19 @@
 import "./space.css";
 
-import { useMemo } from "react";
-
-import { Code } from "../api/error";
-import { type Bytes, escapeBytes } from "../lib/bytes";
+import { permittedRanges } from "../api/auth";
+import { escapeBytes } from "../lib/bytes";
 import { formatBytes, formatCount, formatPercent, formatRate } from "../lib/format";
 import { useLoad } from "../lib/load";
+import { covers, prefixRange } from "../lib/ranges";
 import { href, type Route } from "../lib/route";
-import { pause } from "../lib/time";
 import { Breadcrumbs, Card, KeyText, Meter, PageHeader, Stat } from "../ui/layout";
 import { Await, Placeholder } from "../ui/states";
-import { Quotas } from "./quotas";
+import { Quotas, StoreQuota } from "./quotas";
 import { colourOf, linkOf, nameOf, Treemap } from "./treemap";
-import { bytesOf, mostWritten, NAMED_PARTS, partsOf, readUsage, type Usage, type UsageNode } from "./usage";
+import { bytesOf, mostWritten, NAMED_PARTS, partsOf, type Scan, scanUsage, type UsageNode } from "./usage";
 
 const WRITTEN_ROWS = 5;
-
-/** `seconds` is the time in which the writes were counted. The first scan counts none. */
-type Scan = Usage & { seconds?: number };
-
-/** Each call of the result scans once, after a pause that keeps the member's share of time for scans below a tenth. */
-function scanner(prefix: Bytes): (signal: AbortSignal) => Promise<Scan> {
-  let last: { revision: string; startMs: number; pauseMs: number } | undefined;
-  return async (signal) => {
-    if (last) await pause(last.pauseMs, signal);
-    const startMs = performance.now();
-    const usage = await readUsage(prefix, last?.revision, signal);
-    const seconds = last && (startMs - last.startMs) / 1000;
-    const pauseMs = Math.max(last ? 5000 : 2000, 10 * (performance.now() - startMs));
-    last = { revision: usage.revision, startMs, pauseMs };
-    return { ...usage, seconds };
-  };
-}
+const [MEASURE_MS, SCAN_MS] = [2000, 5000];
 
 function Largest({ root }: { root: UsageNode }) {
   return (
@@ -68,7 +50,7 @@ function Largest({ root }: { root: UsageNode }) {
 }
 
 function Written({ scan: { root, seconds }, kind }: { scan: Scan; kind: "prefix" | "key" }) {
-  const nodes = mostWritten(root, kind).slice(0, WRITTEN_ROWS);
+  const nodes = seconds ? mostWritten(root, kind).slice(0, WRITTEN_ROWS) : [];
   return (
     <Card title={kind === "prefix" ? "Most written prefixes" : "Most written keys"}>
       <div className="written">
@@ -97,6 +79,7 @@ function Report({ scan }: { scan: Scan }) {
   );
   return (
     <div className="stack">
+      <StoreQuota usage={scan} />
       <div className="stats">
         <Stat label="Current" value={formatBytes(root.current)} note={formatPercent(root.current, bytesOf(root))} />
         <Stat label="History" value={formatBytes(root.history)} note={formatPercent(root.history, bytesOf(root))} />
@@ -118,9 +101,32 @@ function Report({ scan }: { scan: Scan }) {
   );
 }
 
+/** The prefixes that the user may look at instead. */
+function ReadablePrefixes() {
+  const { readable = [] } = useLoad(permittedRanges).data ?? {};
+  const prefixes = readable
+    .map(({ begin }) => begin)
+    .filter((begin) => begin !== "\0" && covers(readable, prefixRange(begin)));
+  return (
+    <>
+      This needs permission to read the whole prefix, or the role quorate:monitor.
+      {prefixes.length > 0 && " You may look at:"}
+      {prefixes.map((prefix) => (
+        <p key={prefix}>
+          <a className="mono" href={href("space", { prefix })}>
+            {escapeBytes(prefix)}
+          </a>
+        </p>
+      ))}
+    </>
+  );
+}
+
 export function SpacePage({ params: { prefix = "" } }: Pick<Route, "params">) {
-  const load = useMemo(() => scanner(prefix), [prefix]);
-  const loaded = useLoad(load, { everyMs: 0 });
+  const loaded = useLoad<Scan>((signal, previous) => scanUsage(prefix, signal, previous), {
+    key: prefix,
+    everyMs: ({ seconds }) => (seconds ? SCAN_MS : MEASURE_MS),
+  });
   return (
     <>
       <PageHeader title="Space">
@@ -136,12 +142,12 @@ export function SpacePage({ params: { prefix = "" } }: Pick<Route, "params">) {
           </>
         )}
       </PageHeader>
-      {loaded.error?.code === Code.unimplemented ? (
+      {loaded.error?.isUnsupported ? (
         <Placeholder icon="space" title="This server cannot sum sizes by prefix">
           It lacks the call Inspect.Usage, which etcd does not have.
         </Placeholder>
       ) : (
-        <Await loaded={loaded} denied="This page needs the role root.">
+        <Await loaded={loaded} denied={<ReadablePrefixes />}>
           {(scan) => <Report scan={scan} />}
         </Await>
       )}

@@ -1,8 +1,11 @@
 // The result of Inspect.Usage as a tree.
 import type { WireHeader } from "../api/kv";
 import { call } from "../api/session";
+import { parseMetrics, total } from "../cluster/metrics";
 import { type Bytes, fromBase64, toBase64 } from "../lib/bytes";
 
+const SCAN = { timeoutMs: 60_000, isLocal: true };
+const COMPACTED = "etcd_debugging_mvcc_compact_revision";
 const LIMIT = 400;
 const DOMINANT_SHARE = 0.8;
 /** Further parts are too small for a label. */
@@ -68,8 +71,23 @@ const toQuota = (quota: WireQuota): Quota => ({
 
 const largestFirst = (nodes: UsageNode[]) => [...nodes].sort((a, b) => bytesOf(b) - bytesOf(a));
 
+/** `seconds` is the time in which the writes were counted. It is undefined if they could not be counted. */
+export type Scan = Usage & { startMs: number; seconds?: number };
+
+/** Counts the writes since the `previous` scan. */
+export async function scanUsage(prefix: Bytes, signal: AbortSignal, previous?: Scan): Promise<Scan> {
+  const startMs = performance.now();
+  const scan = { ...(await readUsage(prefix, previous?.revision, signal)), startMs };
+  if (!previous) return scan;
+  // Writes are counted in the history, so a compaction or a restore in between hides some of them.
+  const { metrics } = await call<{ metrics?: string }>("inspect/member", { metrics: [COMPACTED] }, signal, SCAN);
+  const since = Number(previous.revision);
+  const isComplete = total(parseMetrics(fromBase64(metrics)), COMPACTED) <= since && since <= Number(scan.revision);
+  return isComplete ? { ...scan, seconds: (startMs - previous.startMs) / 1000 } : scan;
+}
+
 /** Counts the writes after the revision `since`, if that is given. */
-export async function readUsage(prefix: Bytes, since: string | undefined, signal: AbortSignal): Promise<Usage> {
+async function readUsage(prefix: Bytes, since: string | undefined, signal: AbortSignal): Promise<Usage> {
   const scan = (path: Bytes, options: object) => readTree(path, { since_revision: since, ...options }, signal);
   const usage = await scan(prefix, { limit: LIMIT });
   const readLevel = async (path: Bytes, limit: number) => (await scan(path, { depth: 1, limit })).root;
@@ -120,7 +138,12 @@ async function addGroups(
 async function readTree(prefix: Bytes, options: object, signal: AbortSignal): Promise<Usage> {
   type Response = { header: WireHeader; total?: WireEntry; entries?: WireEntry[]; quotas?: WireQuota[] };
   const request = { prefix: toBase64(prefix), ...options };
-  const { header, total = {}, entries = [], quotas = [] } = await call<Response>("inspect/usage", request, signal, 0);
+  const {
+    header,
+    total = {},
+    entries = [],
+    quotas = [],
+  } = await call<Response>("inspect/usage", request, signal, SCAN);
   const root = { ...toNode(total), path: prefix };
   const open = [root];
   for (const node of entries.map(toNode)) {

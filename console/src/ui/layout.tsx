@@ -1,13 +1,56 @@
-import type { ReactNode } from "react";
+import { type FormEvent, type ReactNode, useEffect, useState } from "react";
 
-import { type Bytes, escapeBytes } from "../lib/bytes";
+import { type Bytes, escapeBytes, unescapeBytes } from "../lib/bytes";
+import { formatClock } from "../lib/format";
+import { refresh, useAge } from "../lib/load";
+import { navigate } from "../lib/route";
+import { Icon } from "./icon";
+
+function Age() {
+  const { readAt, isRecent, isCostly, error, isOverdue } = useAge();
+  const isStale = error !== undefined || isOverdue;
+  return (
+    <div className="age muted">
+      {readAt !== undefined && (isRecent && !isStale ? "Read just now" : `Read at ${formatClock(readAt)}`)}
+      {!isRecent && !isStale && isCostly && ". Costly data is read less often."}
+      <button className="button quiet" onClick={refresh} aria-label="Refresh" title="Refresh">
+        <Icon name="refresh" />
+      </button>
+    </div>
+  );
+}
 
 export function PageHeader({ title, children }: { title: string; children?: ReactNode }) {
   return (
     <header className="page-header">
       <h1>{title}</h1>
       {children}
+      <Age />
     </header>
+  );
+}
+
+/** A search field, whose text is `value` until the user types. */
+export function Search(props: { label: string; value: Bytes; link: (text: Bytes) => string }) {
+  const { label, value, link } = props;
+  const [text, setText] = useState("");
+  useEffect(() => setText(escapeBytes(value)), [value]);
+  const submit = (event: FormEvent) => {
+    event.preventDefault();
+    navigate(link(unescapeBytes(text)));
+    refresh();
+  };
+  return (
+    <form role="search" onSubmit={submit}>
+      <Icon name="search" />
+      <input
+        value={text}
+        onChange={(event) => setText(event.target.value)}
+        placeholder={label}
+        aria-label={label}
+        spellCheck={false}
+      />
+    </form>
   );
 }
 

@@ -2,6 +2,7 @@
 import type { ReactNode } from "react";
 
 import type { ApiError } from "../api/error";
+import { formatClock } from "../lib/format";
 import type { Loaded } from "../lib/load";
 import { Icon, type IconName } from "./icon";
 
@@ -31,6 +32,7 @@ export function Failure({ error, denied }: { error: ApiError; denied?: ReactNode
   return error.isDenied ? (
     <Placeholder icon="lock" title="Permission denied">
       {denied ?? "Your roles do not allow this."}
+      <p>This was checked at {formatClock(error.time)}.</p>
     </Placeholder>
   ) : (
     <Placeholder icon="warning" title={error.isTransient ? "Waiting for the cluster" : "The request failed"}>

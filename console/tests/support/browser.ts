@@ -39,9 +39,15 @@ export async function withPage(url: string, body: (page: Page) => Promise<void>,
     if (/Content Security Policy|Trusted/.test(message.text())) problems.push(message.text());
   });
   context.on("dialog", (dialog) => {
+    if (dialog.type() === "beforeunload") return void dialog.accept();
     problems.push(`an alert: ${dialog.message()}`);
     void dialog.dismiss();
   });
+  const bundle = process.env.QUORATE_BUNDLE;
+  if (bundle) {
+    for (const name of ["main.js", "main.css"])
+      await context.route(`**/console/${name}`, (route) => route.fulfill({ path: `${bundle}/${name}` }));
+  }
   const page = await context.newPage();
   try {
     await page.goto(url);
@@ -54,6 +60,11 @@ export async function withPage(url: string, body: (page: Page) => Promise<void>,
   } finally {
     await context.close();
   }
+}
+
+/** Ends the page's polls, as a hidden tab does, so that only the user's actions read anything. */
+export async function stopPolls(page: Page): Promise<void> {
+  await page.evaluate(() => void Object.defineProperty(document, "hidden", { value: true }));
 }
 
 /** Goes to another view without loading the page again, which would drop the token. */

@@ -40,8 +40,8 @@ export class Member {
     private readonly command: string[],
   ) {}
 
-  async start(): Promise<void> {
-    this.process = new Process(this.command);
+  async start(...flags: string[]): Promise<void> {
+    this.process = new Process([...this.command, ...flags]);
     await this.process.waitFor(/ready to serve client requests/);
   }
 
@@ -52,6 +52,12 @@ export class Member {
   async kill(): Promise<void> {
     const code = await this.process?.stop();
     assert.equal(code, null, `${this.name} ended by itself:\n${this.process?.stderr ?? ""}`);
+  }
+
+  /** Stops the process while `body` runs. Its connections stay open. */
+  async whileFrozen(body: () => Promise<void>): Promise<void> {
+    this.process?.signal("SIGSTOP");
+    await body().finally(() => this.process?.signal("SIGCONT"));
   }
 
   tryCall(path: string, body: object, token = this.token): Promise<HttpResponse> {
@@ -106,6 +112,13 @@ export class Member {
     await this.call("auth/user/grant", { user: name, role: name });
   }
 
+  async permit(role: string, permType: "READ" | "WRITE", key: Bytes, end: Bytes): Promise<void> {
+    await this.call("auth/role/grant", {
+      name: role,
+      perm: { permType, key: toBase64(key), range_end: toBase64(end) },
+    });
+  }
+
   async enableAuth(): Promise<void> {
     await this.addUser("root");
     await this.call("auth/enable");
@@ -128,7 +141,7 @@ export const temporaryFolder = (): string => mkdtempSync(`${process.env.QUORATE_
 
 export class Cluster {
   members: Member[] = [];
-  private folder = "";
+  folder = "";
 
   async start({ size = 1, program = QUORATE, flags = ["--enable-console"], scheme = "http" }: ClusterOptions = {}) {
     this.folder = temporaryFolder();

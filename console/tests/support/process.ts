@@ -71,6 +71,10 @@ export class Process {
     return match[0];
   }
 
+  signal(signal: NodeJS.Signals): void {
+    this.child.kill(signal);
+  }
+
   stop(signal: NodeJS.Signals = "SIGKILL"): Promise<number | null> {
     this.child.kill(signal);
     return this.ended;
