@@ -13,7 +13,7 @@ import { decodeValue, plainText } from "../values/decode";
 import { ValueDiff } from "../values/diff";
 import { indentJson, parseJson } from "../values/json";
 import { useKeys } from "./context";
-import { asHex, asText, type Draft, isCrlfAfter, valueOf } from "./draft";
+import { asHex, asText, isCrlfAfter, valueOf } from "./draft";
 import { discard, keep, type Unsaved, useUnsaved } from "./unsaved";
 
 interface ConflictProps {

@@ -74,7 +74,10 @@ export function useLoad<T>(
   const refreshCount = useStore(refreshes);
 
   useEffect(() => {
-    if (kept.current.key !== key) kept.current = { key };
+    if (kept.current.key !== key) {
+      kept.current = { key };
+      setState({});
+    }
     const reading = kept.current;
     const stop = new AbortController();
     let usualMs = 0;
