@@ -26,6 +26,7 @@ export function ClientsPage({ params }: Pick<Route, "params">) {
   const order = toOrder(params.order);
   const loaded = useLoad((signal) => readLoad(order, Boolean(params.totals), signal), {
     everyMs: POLL_MS,
+    isCheap: true,
     version: params,
   });
   const { data, error } = loaded;

@@ -65,5 +65,5 @@ async function poll(signal: AbortSignal, previous?: Monitor): Promise<Monitor> {
 
 /** The value of MonitorContext. `isShown`: the Cluster page is open. */
 export function usePolledCluster(isShown: boolean): Loaded<Monitor> {
-  return useLoad(poll, { everyMs: isShown ? FAST_MS : SLOW_MS, isBackground: !isShown });
+  return useLoad(poll, { everyMs: isShown ? FAST_MS : SLOW_MS, isCheap: true, isBackground: !isShown });
 }

@@ -18,7 +18,7 @@ const listPause = (list: unknown[]) => Math.max(50 * list.length, 5000);
 
 /** The time is shown as it was read. Counting it down would end leases that are renewed, or that an outage extends. */
 function useLease(id: string) {
-  const term = useLoad((signal) => readTerm(id, signal), { everyMs: POLL_MS });
+  const term = useLoad((signal) => readTerm(id, signal), { everyMs: POLL_MS, isCheap: true });
   const hasEnded = term.data !== undefined && term.data.leftSeconds === undefined;
   return { term, keys: useLoad((signal) => readKeys(id, signal), { everyMs: listPause, version: hasEnded }) };
 }

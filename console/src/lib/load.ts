@@ -25,6 +25,8 @@ export interface LoadOptions<T> {
   version?: unknown;
   /** The pause after each result. It is Infinity for data of a fixed revision, which does not age. */
   everyMs?: number | ((data: T) => number);
+  /** A slow load has only waited, as for a member that is down, so the pause does not grow with it. */
+  isCheap?: boolean;
   /** The page's age does not include this data. */
   isBackground?: boolean;
 }
@@ -84,7 +86,7 @@ export function useLoad<T>(
     // Returns the pause before the next attempt.
     const attempt = async (signal: AbortSignal): Promise<number> => {
       const { load, options } = latest.current;
-      const { everyMs = POLL_MS } = options;
+      const { everyMs = POLL_MS, isCheap } = options;
       const start = Date.now();
       reading.dueAt ??= start + Math.max(OVERDUE_MS, 2 * usualMs);
       const result = await load(signal, reading.data).then(
@@ -101,7 +103,7 @@ export function useLoad<T>(
       if (error) return error.isFinal ? Infinity : RETRY_MS;
       // The shorter of two loads counts, because a single slow one may have waited for a login or an election.
       const tookMs = Date.now() - start;
-      const costMs = isBackground ? 0 : Math.min(tookMs, usualMs);
+      const costMs = isCheap ? 0 : Math.min(tookMs, usualMs);
       usualMs = tookMs;
       const pauseMs = Math.max(typeof everyMs === "function" ? everyMs(data as T) : everyMs, PAUSE_FACTOR * costMs);
       reading.isCostly = hasAge && pauseMs > POLL_MS;
