@@ -44,7 +44,7 @@ export function DeletedView({ prefix }: { prefix: Bytes }) {
       <p className="muted footnote">
         Open a key to put it back.{" "}
         {count > rows.length &&
-          `These are the last ${rows.length} of ${formatCount(count)} deletions. For others, search for a longer prefix. `}
+          `These are the last ${rows.length} of ${formatCount(count)} deletions. Search for a longer prefix. `}
         {compacted}
       </p>
     </>
