@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "quorate/options.h"
+#include "tools/ctl/access/commands.h"
 #include "tools/ctl/archive/commands.h"
 #include "tools/ctl/bundle/command.h"
 #include "tools/ctl/console/command.h"
@@ -397,13 +398,15 @@ Program make_program() {
       "ETCDCTL_API=2 selects "
       "the commands of the v2 API.\n\n"
       "Exit codes: 0 success, 1 error, 2 login or lease request failed, 3 invalid input, 4 unsupported "
-      "value or format, 5 interrupted, 6 I/O error, 7 salvaged with holes, 8 import found a difference, 128 "
+      "value or format, 5 interrupted, 6 I/O error, 7 salvaged with holes, 8 a plan found a difference, 128 "
       "wrong arguments.",
       kGlobalFlags};
   std::vector<Command> standby = standby_commands();
   standby.front() = added(standby.front());
-  for (const auto& part :
-       {key_commands(), cluster_commands(), backup_commands(), standby, auth_commands(), local_commands()})
+  std::vector<Command> access_commands = access_control::commands();
+  access_commands.front() = added(access_commands.front());
+  for (const auto& part : {key_commands(), cluster_commands(), backup_commands(), standby, auth_commands(),
+                           access_commands, local_commands()})
     program.commands.insert(program.commands.end(), part.begin(), part.end());
   program.operands_exit_code = kBadArguments;
   program.environment_prefix = "ETCDCTL_";

@@ -55,12 +55,12 @@ bool can_be_plain(std::string_view text) {
          !text.ends_with(':') && !includes(text, ": ") && !includes(text, " #");
 }
 
-std::string yaml_scalar(std::string_view bytes) {
+std::string yaml_scalar(std::string_view bytes, bool may_be_plain = true) {
   if (printable_size(bytes) != bytes.size()) {
     // For valid UTF-8, Go's escapes are also YAML's.
     return find_non_text(bytes) == bytes.npos ? go_quote(bytes) : "!!binary " + base64(bytes);
   }
-  if (can_be_plain(bytes)) return std::string(bytes);
+  if (may_be_plain && can_be_plain(bytes)) return std::string(bytes);
   if (!includes(bytes, "\"") && !includes(bytes, "\\")) return std::string("\"").append(bytes) + '"';
   std::string out = "'";
   for (const char c : bytes) out.append(c == '\'' ? 2 : 1, c);
@@ -80,6 +80,10 @@ std::string yaml_value(std::string_view bytes) {
 
 }  // namespace
 
+std::string yaml_flow_scalar(std::string_view bytes) {
+  return yaml_scalar(bytes, bytes.find_first_of(",:?[]{}") == bytes.npos);
+}
+
 Encoder::Encoder(Syntax syntax, Output output)
     : syntax_(syntax),
       output_(std::move(output)),
@@ -87,7 +91,6 @@ Encoder::Encoder(Syntax syntax, Output output)
 
 void Encoder::add(std::string_view key, std::string_view value) {
   constexpr size_t kBufferBytes = 64 << 10;
-  constexpr size_t kMaxImplicitKey = 1000;  // YAML allows 1,024 characters
   if (syntax_ == kJson) {
     buffer_.append(is_empty_ ? "\n  " : ",\n  ")
         .append(json_scalar(key))

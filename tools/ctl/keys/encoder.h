@@ -14,6 +14,12 @@ inline constexpr std::string_view kClosingMarker = "# quoratectl export: end";
 // JSON has no !!binary, and its keys must be strings. No text begins like this.
 inline constexpr std::string_view kBinaryPrefix{"\0base64:", 8};
 
+// A longer scalar needs a ? before it to be the key of a map. YAML allows 1,024 characters.
+inline constexpr size_t kMaxImplicitKey = 1000;
+
+// One line of YAML that stands for these bytes, also within braces or brackets.
+std::string yaml_flow_scalar(std::string_view bytes);
+
 class Encoder {
  public:
   enum Syntax { kYaml, kJson };

@@ -60,10 +60,6 @@ void select_and_move(const Arguments& arguments, Entries* entries) {
   }
 }
 
-Failure invalid_file(const std::string& path, const InputError& error) {
-  return {kInvalidInput, (path == "-" ? "standard input" : go_quote(path)) + ", " + error.what()};
-}
-
 Entries read_source(const Arguments& arguments, Document* document, FlowMaps* flow_maps) {
   const std::string &path = arguments.operands[0], &pruned = arguments.text("prune");
   FileFormat format = FileFormat::kYamlOrJson;

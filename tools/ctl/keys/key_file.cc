@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "tools/ctl/commands.h"
 #include "tools/ctl/keys/encoder.h"
 #include "tools/ctl/text.h"
 
@@ -48,7 +49,8 @@ void check_markers(std::string_view text, bool prunes) {
   if (state == kInside) throw cut_off(number, kClosingMarker);
 }
 
-// Returns the size of the text, which is no longer needed.
+}  // namespace
+
 size_t parse_file(const std::string& path, FileFormat format, bool prunes, Document* document) {
   const std::string text = read_input(path);
   if (format == FileFormat::kYaml || (format == FileFormat::kYamlOrJson && !looks_like_json(path, text))) {
@@ -60,7 +62,9 @@ size_t parse_file(const std::string& path, FileFormat format, bool prunes, Docum
   return text.size();
 }
 
-}  // namespace
+Failure invalid_file(const std::string& path, const InputError& error) {
+  return {kInvalidInput, (path == "-" ? "standard input" : go_quote(path)) + ", " + error.what()};
+}
 
 Entries read_key_file(const std::string& path, FileFormat format, bool prunes, Document* document,
                       FlowMaps* flow_maps) {

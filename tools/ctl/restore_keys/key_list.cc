@@ -26,9 +26,10 @@ std::string count_of(uint64_t count, const std::string& noun) {
   return std::to_string(count) + " " + noun + (count == 1 ? "" : "s");
 }
 
-void print_list(const std::string& before, const KeyList& list, const std::string& after) {
+void print_list(const std::string& before, const KeyList& list, const std::string& after,
+                const std::string& noun) {
   if (list.count == 0) return;
-  std::string text = before + " " + count_of(list.count, "key") + after + ":\n";
+  std::string text = before + " " + count_of(list.count, noun) + after + ":\n";
   for (const auto& [key, details] : list.keys)
     text.append("  ").append(go_quote(key)).append("\n").append(details);
   if (list.count > list.keys.size())

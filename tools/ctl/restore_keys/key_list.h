@@ -18,7 +18,8 @@ struct KeyList {
 
 std::string count_of(uint64_t count, const std::string& noun);  // 1 key, 2 keys
 // Below a heading with the count between `before` and `after`. An empty list prints nothing.
-void print_list(const std::string& before, const KeyList& list, const std::string& after = "");
+void print_list(const std::string& before, const KeyList& list, const std::string& after = "",
+                const std::string& noun = "key");
 // The lines of both values from the first difference to the last. Null: the key does not exist.
 std::string format_change(const std::string* before, const std::string* after);
 
