@@ -116,6 +116,8 @@ void HostMetrics::write(MetricsWriter* out) {
              net_->connections_on_threads());
   out->gauge("quorate_limits_file_invalid", "1 while --limits-file is wrong and earlier limits are in force.",
              limits_->is_invalid());
+  out->gauge("quorate_limits_file_info", "1 for the digest of the --limits-file in force.", 1,
+             {{"digest", limits_->digest()}});
   write_buffers(*net_, out);
   out->gauge("quorate_build_info", "Quorate's version.", 1, {{"version", QUORATE_VERSION}});
   for (const LoadedPlugin* loaded : plugins_->loaded()) {

@@ -7,6 +7,7 @@
 #include <sstream>
 #include <utility>
 
+#include "host/base/sha256.h"
 #include "host/config/config_file.h"
 #include "host/config/flags_values.h"
 #include "host/config/limits_toml.h"
@@ -16,6 +17,15 @@ namespace quorate::host {
 namespace {
 
 constexpr char kLimitsCaller[] = "host/limits";
+
+std::string short_digest_of(std::string_view text) {
+  constexpr char kDigits[] = "0123456789abcdef";
+  const std::unique_ptr<Sha256> hash = new_sha256();
+  hash->add(text);
+  std::string digest;
+  for (const uint8_t byte : hash->finish().substr(0, 6)) digest += {kDigits[byte >> 4], kDigits[byte & 15]};
+  return digest;
+}
 
 }  // namespace
 
@@ -31,6 +41,11 @@ void LimitsFile::start(std::function<void(CallerLimits)> apply) {
   apply_ = std::move(apply);
   publish();
   thread_ = std::jthread([this](const std::stop_token& stop) { keep_reloading(stop); });
+}
+
+std::string LimitsFile::digest() const {
+  const std::lock_guard lock(digest_mutex_);
+  return digest_.empty() ? "none" : digest_;
 }
 
 std::string LimitsFile::describe() const {
@@ -77,6 +92,8 @@ plugin::Status LimitsFile::parse(const Contents& contents) {
   for (const std::string& warning : std::exchange(limits_.warnings, {}))
     log_->write(plugin::LogLevel::kWarn, kLimitsCaller, "a table of the limits may match nothing",
                 json_fields({{"detail", warning}}));
+  const std::lock_guard lock(digest_mutex_);
+  digest_ = limits_.limits.empty() && limits_.quotas.empty() ? "" : short_digest_of(contents.text);
   return {};
 }
 

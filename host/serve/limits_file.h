@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <functional>
+#include <mutex>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -29,6 +30,9 @@ class LimitsFile {
   std::string describe() const;
 
   bool is_invalid() const { return is_invalid_; }  // [thread-safe]
+  // [thread-safe] The first 12 hexadecimal digits of the SHA-256 of the file in force. It is "none" without a
+  // file, and for one that sets no limit and no quota.
+  std::string digest() const;
 
  private:
   struct Contents {
@@ -46,6 +50,8 @@ class LimitsFile {
   CallerLimits limits_;
   std::function<void(CallerLimits)> apply_;
   std::atomic<bool> is_invalid_ = false;
+  mutable std::mutex digest_mutex_;
+  std::string digest_;  // empty: no limits are in force
   std::jthread thread_;
 };
 

@@ -180,6 +180,14 @@ groups:
           summary: "The prefix {{ $labels.prefix }} uses {{ $value | humanizePercentage }} of its quota."
           description: Raise its quota in --limits-file, or save a snapshot, delete unneeded keys and compact.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateprefixquotanearlyused
+      - alert: QuorateLimitsDiffer
+        expr: count by (job) (count by (job, digest) (quorate_limits_file_info{job=~".*quorate.*"})) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The members of {{ $labels.job }} have different limits files in force."
+          description: A client's limits and quotas depend on the member that it calls. quoratectl status names them.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratelimitsdiffer
       - alert: QuorateStorageRefusesWrites
         expr: quorate_disk_full{job=~".*quorate.*"} == 1 or quorate_engine_healthy{job=~".*quorate.*"} == 0
         for: 1m

@@ -1,8 +1,10 @@
 """quoratectl against members that are slow, or whose settings are not the defaults."""
 import base64
+import hashlib
 import json
 import signal
 import unittest
+import zipfile
 
 from fixture import BUILD, Cluster, ClusterTest, free_ports, wait_until
 
@@ -75,6 +77,31 @@ class Status(ClusterTest):
         self.assertIn("log in with --user", self.ctl("status", code=1))
         self.environment["ETCDCTL_USER"] = "root:x"
         self.assertIn("/app/", self.await_findings("prefix-quota"))
+
+    def test_it_names_the_members_whose_limits_differ(self) -> None:
+        m0, m1, m2 = self.plan(3)
+        first, second = self.folder / "first.toml", self.folder / "second.toml"
+        text = '[[quota]]\nprefix = "/app/"\nkeys = 9\n'
+        digest = hashlib.sha256(text.encode()).hexdigest()[:12]
+        first.write_text("# No limits yet.\n")
+        second.write_text("")
+        self.cluster.flags += ["--heartbeat-interval=500", "--election-timeout=2500"]  # no link counts as slow
+        m0.start(f"--limits-file={first}")
+        m1.start(f"--limits-file={second}")
+        m2.start()
+        self.await_findings()
+        first.write_text(text)
+        self.assertIn(f"{digest} on m0; none on m1, m2", self.await_findings("limits-differ"))
+        self.ctl("support-bundle bundle.zip --interval=1ms")
+        with zipfile.ZipFile(self.folder / "bundle.zip") as bundle:
+            self.assertIn("digest-1 on m0; none on m1, m2", bundle.read("summary.txt").decode())
+        first.write_text("wrong")
+        self.assertIn(f"{digest} on m0", self.await_findings("limits-file", "limits-differ"))
+        first.write_text(text)
+        second.write_text(text)
+        m2.kill()
+        m2.start(f"--limits-file={second}")
+        self.await_findings()
 
     def test_it_names_a_verifier_whose_calls_all_fail(self) -> None:
         if not list(BUILD.glob("lib/**/libauth-ldap.so")):

@@ -62,7 +62,7 @@ std::string Redactor::label(const std::string& label_name, const std::string& va
   if (label_name == "user") return name("caller", value);
   if (label_name == "subject") return name("subject", value);
   // Whoever has a certificate could find its digest here.
-  if (label_name == "key" || label_name == "digest") return number("digest", value);
+  if (label_name == "key" || label_name == "digest") return value == "none" ? value : number("digest", value);
   // Any client chooses this text.
   if (label_name == "client_api_version")
     return is_version(value) || value == "unknown" || value == "other" ? value : number("text", value);

@@ -80,7 +80,8 @@ struct Report {
   History history;
   uint64_t limited_callers = 0, unenforced_callers = 0;  // over a limit of --limits-file
   bool has_invalid_limits = false, has_inactive_authorizer = false, has_unused_root_password = false;
-  bool has_read = false;  // a linearizable read through it has succeeded
+  std::string limits_digest;  // of the file in force, or "none"; empty: unknown
+  bool has_read = false;      // a linearizable read through it has succeeded
   std::map<std::string, std::pair<double, bool>> prefix_quotas;  // the used share, and whether it is enforced
   uint64_t connections = 0, connection_limit = 0;                // of clients; a limit of 0 is unknown
   uint64_t watch_lag_s = 0;

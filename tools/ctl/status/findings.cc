@@ -68,6 +68,7 @@ class Inspection {
     check_dead_endpoints();
     std::ranges::move(find_tls_problems(cluster_, now_), std::back_inserter(findings_));
     check_prefix_quotas();
+    check_same_limits();
     check_versions();
     check_auth_plugins();
     check_plugin_versions();
@@ -362,15 +363,10 @@ class Inspection {
   // Once for each prefix, as the member with the highest share has it.
   void check_prefix_quotas() {
     std::map<std::string, std::pair<double, bool>> highest;
-    std::set<std::vector<std::pair<std::string, bool>>> variants;
     for (const Member& member : cluster_.members) {
-      if (!member.report || member.report->quorate_version.empty()) continue;
-      std::vector<std::pair<std::string, bool>> own;
-      for (const auto& [prefix, use] : member.report->prefix_quotas) {
+      if (!member.report) continue;
+      for (const auto& [prefix, use] : member.report->prefix_quotas)
         highest[prefix] = std::max(highest[prefix], use);
-        own.emplace_back(prefix, use.second);
-      }
-      variants.insert(std::move(own));
     }
     for (const auto& [prefix, use] : highest) {
       const auto [share, is_enforced] = use;
@@ -385,7 +381,25 @@ class Inspection {
                  ". Run \"quoratectl du\"."},
                 ""));
     }
-    if (variants.size() > 1)
+  }
+
+  // A member without a digest still shows its quotas.
+  void check_same_limits() {
+    LabelsByVersion by_digest;
+    std::set<std::map<std::string, bool>> quotas;
+    for (const Member& member : cluster_.members) {
+      if (!member.report || member.report->quorate_version.empty()) continue;
+      if (const std::string& digest = member.report->limits_digest; !digest.empty())
+        by_digest[digest].push_back(label_of(member));
+      std::map<std::string, bool> own;
+      for (const auto& [prefix, use] : member.report->prefix_quotas) own[prefix] = use.second;
+      quotas.insert(std::move(own));
+    }
+    if (by_digest.size() > 1)
+      warn("limits-differ", 0,
+           "The members have different limits files: " + list_versions(by_digest) +
+               ". Give all the same --limits-file.");
+    else if (quotas.size() > 1)
       warn("quotas-differ", 0,
            "The members have different quotas for prefixes. Give all the same --limits-file.");
   }

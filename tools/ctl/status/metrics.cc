@@ -241,6 +241,7 @@ Report parse_metrics(std::string_view text) {
       report.alarms.insert({to_uint(labels["server_id"], 16).value_or(0), labels["alarm_type"]});
     if (name == "quorate_prefix_quota_used_ratio")
       report.prefix_quotas[labels["prefix"]] = {sample->exact, labels["enforced"] == "true"};
+    if (name == "quorate_limits_file_info") report.limits_digest = labels["digest"];
     if (name == "quorate_membership_conflict")
       report.conflicts.push_back(to_uint(labels["member"], 16).value_or(0));
     if (name == "quorate_member_copy")
