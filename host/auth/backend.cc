@@ -215,6 +215,12 @@ class Backend final : public HostAuthBackend {
                              one.state->errors,
                              {},
                              one.state->failures.seconds(FailureStreak::Clock::now())};
+    for (const Chain* chain : {&password_verifiers_, &token_verifiers_, &token_issuers_}) {
+      for (const AsyncPlugin& one : *chain) {
+        double& latency = all[one.plugin.name].latency_seconds;
+        latency = std::max(latency, one.calls->median_seconds());
+      }
+    }
     for (const auto& one : counters_) {
       Sink sink;
       (void)one.ask(watchdog_.get(),

@@ -55,6 +55,7 @@ class HostAuthBackend : public AuthBackend {
     uint64_t refusals = 0, errors = 0;
     std::map<std::string, uint64_t> own;  // what the plugin exports
     double failing_seconds = 0;           // see FailureStreak
+    double latency_seconds = 0;           // of its slowest interface; see RecentDurations
   };
   virtual std::map<std::string, Counts> counts() const = 0;
 };

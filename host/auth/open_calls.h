@@ -1,10 +1,12 @@
-// The calls to one auth plugin that have not ended, so that one that hangs can be reported. [thread-safe]
+// Times the calls to one auth plugin, so that one that hangs or is slow can be reported. [thread-safe]
 #pragma once
 
 #include <chrono>
 #include <list>
 #include <memory>
 #include <mutex>
+
+#include "host/auth/recent_durations.h"
 
 namespace quorate::host {
 
@@ -18,6 +20,7 @@ class OpenCalls : public std::enable_shared_from_this<OpenCalls> {
     lock.unlock();
     return {nullptr, [self = shared_from_this(), entry](void*) {
               const std::lock_guard ending(self->mutex_);
+              self->ended_.add(*entry, Clock::now());
               self->starts_.erase(entry);
             }};
   }
@@ -28,10 +31,17 @@ class OpenCalls : public std::enable_shared_from_this<OpenCalls> {
     return starts_.empty() ? 0 : std::chrono::duration<double>(Clock::now() - starts_.front()).count();
   }
 
+  // Of the calls that have ended lately; 0 if there is none.
+  double median_seconds() const {
+    const std::lock_guard lock(mutex_);
+    return ended_.median_seconds(Clock::now());
+  }
+
  private:
   using Clock = std::chrono::steady_clock;
   mutable std::mutex mutex_;
   std::list<Clock::time_point> starts_;
+  RecentDurations ended_;
 };
 
 }  // namespace quorate::host

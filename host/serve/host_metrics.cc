@@ -70,6 +70,9 @@ void write_auth_counts(const HostAuthBackend& auth, MetricsWriter* out) {
   for (const auto& [name, counts] : all)
     out->gauge("quorate_auth_plugin_failing_seconds", "For how long a plugin has had errors and no success.",
                counts.failing_seconds, {{"plugin", name}});
+  for (const auto& [name, counts] : all)
+    out->gauge("quorate_auth_plugin_latency_seconds", "The median time of a plugin's latest calls.",
+               counts.latency_seconds, {{"plugin", name}});
   for (const auto& [name, counts] : all) {
     for (const auto& [event, value] : counts.own)
       out->counter("quorate_auth_plugin_events_total", "A plugin's own counters.", value,

@@ -84,6 +84,8 @@ void write_raft(const NodeMonitor::Parts& parts, MetricsWriter* out) {
   out->counter("etcd_server_slow_apply_total", "Applies slower than --warning-apply-duration.",
                m.slow_applies);
   out->gauge("etcd_debugging_auth_revision", "The revision of users and roles.", parts.state.auth.revision());
+  out->gauge("quorate_heartbeat_interval_seconds", "This member's --heartbeat-interval.",
+             static_cast<double>(parts.env.options.heartbeat_ms) / 1000);
   out->gauge("quorate_raft_term", "The current term.", parts.raft->term().value);
   for (const EntryKindInfo& row : kEntryKinds) {
     const std::string_view op = row.metric_label;
@@ -204,6 +206,11 @@ void write_peers(const NodeMonitor::Parts& parts, MetricsWriter* out) {
   for_each([&](MemberId, const std::string& id, const PeerMetrics& m) {
     out->histogram("etcd_network_peer_round_trip_time_seconds", "Round trips to a member.", m.round_trip,
                    {{"To", id}});
+  });
+  for_each([&](MemberId member, const std::string& id, const PeerMetrics& m) {
+    if (peers->connected_since_ns(member) == 0 || m.round_trip.count() < 2) return;
+    out->gauge("quorate_peer_round_trip_seconds", "The shorter of the last two round trips to a member.",
+               static_cast<double>(std::ranges::min(m.recent_round_trips)) / 1e9, {{"member", id}});
   });
   for_each([&](MemberId member, const std::string& id, const PeerMetrics& m) {
     if (peers->connected_since_ns(member) == 0) return;

@@ -1,10 +1,19 @@
 """quoratectl against members that are slow, or whose settings are not the defaults."""
 import base64
+import collections
+import contextlib
+import functools
 import hashlib
 import json
+import select
 import signal
+import socket
+import socketserver
+import threading
+import time
 import unittest
 import zipfile
+from collections.abc import Callable
 
 from fixture import BUILD, Cluster, ClusterTest, free_ports, wait_until
 
@@ -63,6 +72,34 @@ class Mirror(ClusterTest):
 
 
 class Status(ClusterTest):
+    def serve(self, handle: Callable[[socket.socket], None]) -> int:
+        """Calls `handle` with each connection, on a thread of its own. Returns the port."""
+        [port] = free_ports(1)
+        socketserver.ThreadingTCPServer.allow_reuse_address = True
+        server = socketserver.ThreadingTCPServer(("127.0.0.1", port), lambda client, *_: handle(client))
+        server.daemon_threads = True
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        return port
+
+    def start_with_ldap(self, port: int) -> Callable[[], None]:
+        """Returns a function that tries a login, which the directory at that port must not accept."""
+        if not list(BUILD.glob("lib/**/libauth-ldap.so")):
+            self.skipTest("auth-ldap is not built")
+        [member] = self.plan(1)
+        (self.folder / "plugins.toml").write_text(
+            f'[[auth]]\nplugin = "auth-ldap"\n[auth.options]\nurl = "ldaps://127.0.0.1:{port}"\n'
+            'user-dn = "uid={user},dc=test"\nroles.app = "cn=app,dc=test"\n')
+        self.cluster.flags += [f"--plugins={self.folder}/plugins.toml", "--bcrypt-cost=4"]
+        self.cluster.__enter__()
+        for line in ("user add root:x", "user grant-role root root", "auth enable"):
+            self.ctl(line)
+        self.environment["ETCDCTL_USER"] = "root:x"
+        login = json.dumps({"name": "alice", "password": "y"})
+        return lambda: self.assertNotEqual(
+            member.get("/v3/auth/authenticate", "client", method="POST", body=login)[0], 200)
+
     def test_it_has_the_metrics_of_a_client_url_without_http(self) -> None:
         self.plan(1)
         (self.folder / "limits.toml").write_text('[[quota]]\nprefix = "/app/"\nkeys = 1\n')
@@ -104,26 +141,48 @@ class Status(ClusterTest):
         self.await_findings()
 
     def test_it_names_a_verifier_whose_calls_all_fail(self) -> None:
-        if not list(BUILD.glob("lib/**/libauth-ldap.so")):
-            self.skipTest("auth-ldap is not built")
-        [member] = self.plan(1)
-        (self.folder / "plugins.toml").write_text(
-            f'[[auth]]\nplugin = "auth-ldap"\n[auth.options]\nurl = "ldaps://127.0.0.1:{free_ports(1)[0]}"\n'
-            'user-dn = "uid={user},dc=test"\nroles.app = "cn=app,dc=test"\n')
-        self.cluster.flags += [f"--plugins={self.folder}/plugins.toml", "--bcrypt-cost=4"]
-        self.cluster.__enter__()
-        for line in ("user add root:x", "user grant-role root root", "auth enable"):
-            self.ctl(line)
-        self.environment["ETCDCTL_USER"] = "root:x"
-        login = json.dumps({"name": "alice", "password": "y"})
+        log_in = self.start_with_ldap(free_ports(1)[0])
 
         def find_warning() -> list[dict[str, str]]:
-            self.assertNotEqual(member.get("/v3/auth/authenticate", "client", method="POST", body=login)[0], 200)
+            log_in()
             return json.loads(self.ctl("status -w json"))["findings"]
 
         self.assertEqual(find_warning(), [])
         wait_until(find_warning, "a finding", seconds=30, pause=1)
         self.assertIn("Calls to auth-ldap on m0", self.await_findings("plugin-fails"))
+
+    def test_it_names_a_slow_verifier(self) -> None:
+        log_in = self.start_with_ldap(self.serve(lambda _: time.sleep(0.6)))
+        self.await_findings()
+        log_in()
+        self.assertIn("Calls to auth-ldap on m0 take", self.await_findings("plugin-slow"))
+
+    def test_it_names_both_ends_of_a_slow_link(self) -> None:
+        delay = 0.0
+
+        def relay(port: int, client: socket.socket) -> None:
+            late: collections.deque[tuple[float, bytes]] = collections.deque()
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as server:
+                while True:
+                    for source in select.select([client, server], [], [], 0.01)[0]:
+                        if not (data := source.recv(1 << 20)):
+                            return
+                        if source is server:
+                            client.sendall(data)
+                        else:
+                            late.append((time.monotonic() + delay, data))
+                    while late and late[0][0] <= time.monotonic():
+                        server.sendall(late.popleft()[1])
+
+        members, ports = self.plan(2), free_ports(2)
+        for member, port in zip(members, ports):
+            member.urls["peer"] = f"http://127.0.0.1:{self.serve(functools.partial(relay, port))}"
+        for member, port in zip(members, ports):
+            member.start(f"--listen-peer-urls=http://127.0.0.1:{port}")
+        self.await_findings("even-size")
+        delay = 0.15
+        self.assertRegex(self.await_findings("even-size", "slow-link"),
+                         r"between m0 and m1 takes \d{3,} ms, which is more than the heartbeat interval of 100 ms")
 
 
 if __name__ == "__main__":

@@ -89,6 +89,7 @@ struct Report {
   std::map<std::string, std::string> plugins;        // the version of each; empty: unknown
   std::map<std::string, uint64_t> plugin_call_s;     // the age of each auth plugin's oldest call
   std::map<std::string, uint64_t> plugin_failing_s;  // for how long its calls have failed
+  std::map<std::string, double> plugin_latency_s;    // the median of its latest calls
   std::string peer_transport;                        // the plugin that it calls with; empty: unknown
   std::optional<uint64_t> leader_priority;
   // From the leader: the voters of higher priority, and why they do not lead.
@@ -101,6 +102,8 @@ struct Report {
   std::vector<uint64_t> conflicts;  // running members that have removed this one, or that it has removed
   std::set<std::pair<uint64_t, std::string>> copies;  // of other members, which it refuses; with the address
   std::vector<double> clock_offsets_s;                // how far each other member is ahead
+  std::map<uint64_t, double> round_trips_s;           // to the members that it is connected to
+  double heartbeat_s = 0;                             // 0: unknown
 };
 
 struct Member {

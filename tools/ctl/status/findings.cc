@@ -21,6 +21,7 @@ constexpr uint64_t kConnectionPercent = 80;
 constexpr uint64_t kWatchLagSeconds = 10;
 constexpr uint64_t kPluginCallSeconds = 10;
 constexpr uint64_t kPluginFailingSeconds = 10;
+constexpr double kPluginSlowSeconds = 0.5;
 constexpr uint64_t kCallWaitSeconds = 5;
 constexpr double kClockSeconds = 2;  // as in the member's log
 constexpr uint64_t kMaxLag = 5000;
@@ -56,7 +57,9 @@ class Inspection {
       if (member.id == leader_) check_preferred(*member.report);
       check_clients(member, *member.report);
       check_access(member, *member.report);
+      check_plugin_latency(member, *member.report);
       check_clock(member, *member.report);
+      check_links(member, *member.report);
       check_sources(member, *member.report);
     }
     for (const Report& report : cluster_.strangers)
@@ -358,6 +361,37 @@ class Inspection {
       warn("authorizer-inactive", member.id,
            "The authorizer plugin of " + label +
                " enforces nothing, because authentication is off. Run \"quoratectl auth enable\".");
+  }
+
+  void check_plugin_latency(const Member& member, const Report& report) {
+    for (const auto& [plugin, seconds] : report.plugin_latency_s) {
+      if (seconds >= kPluginSlowSeconds)
+        warn("plugin-slow", member.id,
+             join({"Calls to ", printable(plugin), " on ", label_of(member), " take ",
+                   format_fixed(seconds, 1),
+                   " s, and logins and new tokens wait for them. Check the service behind the plugin."},
+                  ""));
+    }
+  }
+
+  // Both ends measure a link. It is reported once, and only if the other end does not contradict.
+  void check_links(const Member& member, const Report& report) {
+    for (const auto& [id, seconds] : report.round_trips_s) {
+      const auto other = std::ranges::find(cluster_.members, id, &Member::id);
+      if (report.heartbeat_s == 0 || seconds <= report.heartbeat_s || other == cluster_.members.end())
+        continue;
+      if (const std::optional<Report>& back = other->report;
+          back && back->round_trips_s.contains(member.id)) {
+        if (&*other < &member || back->round_trips_s.at(member.id) <= back->heartbeat_s) continue;
+      }
+      warn("slow-link", 0,
+           join({"A round trip between ", label_of(member), " and ", label_of(*other), " takes ",
+                 format_fixed(1000 * seconds, 0), " ms, which is more than the heartbeat interval of ",
+                 format_fixed(1000 * report.heartbeat_s, 0),
+                 " ms. Writes and linearizable reads may wait for it. ",
+                 "Check the network between them, and whether one of them is too busy to respond."},
+                ""));
+    }
   }
 
   // Once for each prefix, as the member with the highest share has it.

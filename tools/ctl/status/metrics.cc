@@ -237,6 +237,8 @@ Report parse_metrics(std::string_view text) {
     if (name == "quorate_auth_plugin_call_seconds") report.plugin_call_s[labels["plugin"]] = sample->value;
     if (name == "quorate_auth_plugin_failing_seconds")
       report.plugin_failing_s[labels["plugin"]] = sample->value;
+    if (name == "quorate_auth_plugin_latency_seconds")
+      report.plugin_latency_s[labels["plugin"]] = sample->exact;
     if (name == "etcd_debugging_server_alarms" && sample->value != 0)
       report.alarms.insert({to_uint(labels["server_id"], 16).value_or(0), labels["alarm_type"]});
     if (name == "quorate_prefix_quota_used_ratio")
@@ -247,6 +249,9 @@ Report parse_metrics(std::string_view text) {
     if (name == "quorate_member_copy")
       report.copies.emplace(to_uint(labels["member"], 16).value_or(0), labels["address"]);
     if (name == "quorate_peer_clock_offset_seconds") report.clock_offsets_s.push_back(sample->exact);
+    if (name == "quorate_peer_round_trip_seconds")
+      report.round_trips_s[to_uint(labels["member"], 16).value_or(0)] = sample->exact;
+    if (name == "quorate_heartbeat_interval_seconds") report.heartbeat_s = sample->exact;
     if (name == "quorate_longest_wait_seconds") report.longest_wait_s[labels["reason"]] = sample->value;
     if (name == "quorate_standby_role" && sample->value != 0) report.standby.role = labels["role"];
     if (name == "quorate_leader_priority") report.leader_priority = sample->value;
