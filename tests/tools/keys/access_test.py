@@ -167,6 +167,7 @@ class Files(AccessCase):
     def test_a_wrong_one_is_refused_with_its_line(self) -> None:
         start = self.changes()
         for old, new, line, problem in [
+                (SMALL, "# Nothing.", 1, "the file is empty"),
                 ("users:", "user:", 5, 'field "user" is unknown; did you mean "users"'),
                 ("prefix:", "prefx:", 3, 'did you mean "prefix"'),
                 ("/app/", "", 3, "the value is empty"),

@@ -49,6 +49,7 @@ class FileReader {
       : document_(document), bytes_left_(64 * file_bytes + (64 << 20)) {}
 
   State run(bool prunes) && {
+    if (document_.is_empty()) throw InputError({}, "the file is empty; check the command that wrote it");
     const Node& root = document_.root();
     const Fields sections = fields_of(root, {"roles", "users"}, "{roles: {}, users: {}}");
     if (prunes && sections.size() != 2)

@@ -37,6 +37,7 @@ class Document {
   const Node& close();
 
   const Node& root() const;  // throws if the file is empty
+  bool is_empty() const { return root_ == nullptr; }
   size_t node_count() const { return nodes_.size(); }
   std::string_view decode_base64(std::string_view text, Place place);
 
