@@ -109,7 +109,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of a client of {{ $labels.job }} is near its end."
-          description: Run quoratectl status as root to see whose. Renew it, and make the client reconnect.
+          description: quoratectl status shows a monitor or root whose it is. Renew it, and make the client reconnect.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateclientcertificateexpiressoon
       - alert: QuorateTlsFileUnusable
         expr: quorate_tls_file_problem{job=~".*quorate.*"} > 0

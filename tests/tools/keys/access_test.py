@@ -137,6 +137,19 @@ class OnEtcd(OnQuorate):
     binary = ETCD
 
 
+class AsMonitor(AccessCase):
+    def test_it_may_export_and_plan_but_not_apply(self) -> None:
+        text = exported('roles:\n  "quorate:monitor": []\nusers:\n  eve: {roles: ["quorate:monitor"]}\n')
+        for line in ("user add root:x", "user add eve:y"):
+            self.ctl(*line.split())
+        self.apply_access(text)
+        self.ctl("auth", "enable")
+        self.assertIn("Create 1 user", self.ctl("access", "apply", "-", "--user=eve:y", stdin=SMALL))
+        self.apply_access(SMALL, "--user=eve:y", code=1)
+        self.assertIn("this needs the role root", self.err)
+        self.assertEqual(self.export_access("--user=eve:y"), text)
+
+
 class WithJwt(AccessCase):
     @classmethod
     def setUpClass(cls) -> None:

@@ -175,13 +175,39 @@ class Faults(Bundles):
         for line in ("user add root:x", "user grant-role root root", "user add app:y", "auth enable"):
             self.ctl(line)
         files = self.take("--user=app:y")
-        self.assertEqual(self.gaps(files), ["- The load report: etcdserver: permission denied; it needs the role root"])
+        self.assertEqual(self.gaps(files), ["- The load report: etcdserver: permission denied; it needs the role "
+                                            "quorate:monitor or root"])
         self.assertEqual(self.scraped(files), ["m0", "m0"])
         files = self.take()
         self.assertIn("log in with --user", self.gaps(files)[0])
         self.assertEqual(self.scraped(files), ["m0", "m0"])
         self.assertIn("authentication failed", self.ctl("support-bundle other.zip --user=app:z", code=2))
         self.assertFalse((self.folder / "other.zip").exists())
+
+    def test_a_monitor_sees_what_root_sees(self):
+        self.plan(3)
+        (self.folder / "limits.toml").write_text('[[quota]]\nprefix = "/app/"\nkeys = 1\n')
+        self.cluster.flags += ["--bcrypt-cost=4", f"--limits-file={self.folder}/limits.toml"]
+        self.cluster.__enter__()
+        leader, follower, _ = self.leader_and_followers()
+        for line in ("put /app/a 1", "user add root:x", "role add quorate:monitor", "user add eve:y",
+                     "user grant-role eve quorate:monitor", "auth enable", "snapshot save seed.db --user=root:x"):
+            self.ctl(line)
+        self.environment["ETCDCTL_USER"] = "eve:y"
+        for member in (leader, follower):
+            self.assertIn("The prefix /app/ uses", self.await_findings("prefix-quota", at=[member]))
+            files = self.take("--with-names", [member])
+            self.assertEqual(self.gaps(files), ["Nothing."])
+            self.assertEqual(self.scraped(files), ["m0", "m0", "m1", "m1", "m2", "m2"])
+            self.assertIn("eve", [entry["caller"] for entry in json.loads(files["load.json"])["callers"]])
+
+        (self.folder / "password").write_text("x")
+        standby = self.enterContext(Cluster(f"{BUILD}/bin/quorate", 1, [
+            f"--restore-from={self.folder}/seed.db", f"--standby-of={leader.urls['client']}",
+            "--standby-user=root", f"--standby-password-file={self.folder}/password"]))
+        self.await_findings(at=standby.members)
+        self.assertEqual(json.loads(self.ctl("status -w json", standby.members))["standby"]["sourceURLs"],
+                         [leader.urls["client"]])
 
     def test_the_summary_counts_the_calls_that_fail_in_the_interval(self):
         [member] = self.start(1)

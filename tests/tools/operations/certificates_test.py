@@ -104,6 +104,11 @@ class Certificates(TlsTest):
         self.issue("other")
         self.act_as("other")
         self.assertIn("root can see whose", self.await_findings("client-certificate"))
+        self.act_as("root")
+        for line in ("role add quorate:monitor", "user grant-role other quorate:monitor"):
+            self.ctl(line)
+        self.act_as("other")
+        self.assertIn('"payroll"', self.await_findings("client-certificate"))
         self.issue("payroll")
         self.act_as("payroll")
         m1.get("/version", "client")  # not the member that saw the old one

@@ -100,7 +100,7 @@ void add_load(client::Result<quoratepb::LoadResponse> load, Redactor* redactor, 
   if (!load.ok()) {
     const bool is_denied = load.status().code == client::Code::kPermissionDenied;
     facts->missing.push_back("The load report: " + without_credentials(describe(load.status())) +
-                             (is_denied ? "; it needs the role root" : ""));
+                             (is_denied ? "; it needs the role quorate:monitor or root" : ""));
     return;
   }
   redactor->load(&*load);

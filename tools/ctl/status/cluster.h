@@ -44,7 +44,7 @@ struct TlsReport {
   std::map<std::string, std::set<std::string>> peer_issuers;  // by option: peers must trust one of these keys
   std::vector<DueClient> due_clients;
   std::set<std::string> renewed_keys;
-  std::map<std::string, std::string> users;  // by key; only root gets them
+  std::map<std::string, std::string> users;  // by key; only root and monitors get them
 };
 
 struct History {
@@ -57,7 +57,7 @@ struct History {
 // Of a cluster that began as a standby.
 struct StandbyReport {
   std::string role;                  // empty: the cluster never was one
-  std::vector<std::string> sources;  // URLs; only root gets them
+  std::vector<std::string> sources;  // URLs; only root and monitors get them
   uint64_t lag_revisions = 0, lag_s = 0;
 };
 

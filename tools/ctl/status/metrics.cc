@@ -173,7 +173,7 @@ Page fetch_page(const std::string& endpoint, client::Options options) {
   return page;
 }
 
-// Where keys need a login, the metrics have the names of quotas. Only root gets the prefixes behind them.
+// Where keys need a login, the metrics have the names of quotas. Only root and monitors get their prefixes.
 void resolve_quota_names(const std::string& endpoint, const client::Options& options, Report* report) {
   const std::string samples = inspect(endpoint, options, telemetry::kQuotaPrefixMetric).value_or("");
   decltype(report->prefix_quotas) resolved;

@@ -149,7 +149,7 @@ class Probe {
   }
 
  private:
-  // Empty unless the caller is root.
+  // Empty unless the caller is root or a monitor.
   std::map<std::string, std::string> ask_certificate_users() const {
     quoratepb::MemberRequest request;
     request.add_metrics(std::string(telemetry::kCertificateUserMetric));
@@ -158,7 +158,7 @@ class Probe {
     return parse_metrics(how_.filter ? how_.filter(response.metrics()) : response.metrics()).tls.users;
   }
 
-  // Empty unless the caller is root.
+  // Empty unless the caller is root or a monitor.
   std::vector<std::string> ask_sources() const {
     quoratepb::StandbyResponse response;
     (void)call_locally("/quoratepb.Standby/Status", quoratepb::StandbyStatusRequest(), response);

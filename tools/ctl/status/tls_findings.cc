@@ -105,8 +105,8 @@ void check_client_certificates(const Cluster& cluster, int64_t now, Findings* ou
     for (const auto& [key, user] : member.report->tls.users)
       if (std::ranges::count(due, key, &DueClient::key) != 0) users.insert(go_quote(user));
   }
-  const std::string whose =
-      users.empty() ? "; root can see whose" : ": " + join({users.begin(), users.end()}, ", ");
+  const std::string whose = users.empty() ? "; a user with the role quorate:monitor or root can see whose"
+                                          : ": " + join({users.begin(), users.end()}, ", ");
   const int64_t first = std::ranges::min(due, {}, &DueClient::unix_s).unix_s;
   out->push_back({false, "client-certificate", 0,
                   "Clients' certificates are near their end" + whose + ". The first, or its CA, " +
