@@ -231,6 +231,19 @@ groups:
 
   - name: quorate-latency
     rules:
+      # 0.512 is the bucket nearest to half a second.
+      - alert: QuorateSlowRequests
+        expr: >-
+          1 - sum by (job, instance) (rate(etcd_server_request_duration_seconds_bucket{job=~".*quorate.*",
+            type=~"Put|Txn|DeleteRange", le="0.512"}[5m]))
+          / sum by (job, instance) (rate(etcd_server_request_duration_seconds_count{job=~".*quorate.*",
+            type=~"Put|Txn|DeleteRange"}[5m])) >= 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the writes at {{ $labels.instance }} take over 0.5 s."
+          description: quoratectl top --slow shows the step in which they spend that time.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateslowrequests
       - alert: QuorateSlowWalSync
         expr: >-
           histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*quorate.*"}[5m])) > 0.25

@@ -12,7 +12,8 @@ namespace {
 constexpr std::string_view kHarmlessLabels =
     "API From Local Reason Remote To Type action address alarm_type cluster_version code connected disk "
     "enforced engine event grpc_code grpc_method grpc_service grpc_type le member name op option path plugin "
-    "quantile reason result role server_go_version server_id server_version status success type use version";
+    "quantile reason result role server_go_version server_id server_version status step success type use "
+    "version";
 
 bool is_harmless(const std::string& label_name) {
   static const std::vector<std::string> names = split(kHarmlessLabels, ' ');

@@ -104,6 +104,30 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{alertname="QuorateRequestsFailing", instance="Put"}', value: 1}]
 
+  - name: over a tenth of the writes are slow, fewer are, and only reads are
+    interval: 1m
+    input_series:
+      - series: >-
+          etcd_server_request_duration_seconds_bucket{job="quorate", instance="slow", type="Txn", le="0.512"}
+        values: 0+89x20
+      - series: etcd_server_request_duration_seconds_count{job="quorate", instance="slow", type="Txn"}
+        values: 0+100x20
+      - series: >-
+          etcd_server_request_duration_seconds_bucket{job="quorate", instance="below", type="Put", le="0.512"}
+        values: 0+91x20
+      - series: etcd_server_request_duration_seconds_count{job="quorate", instance="below", type="Put"}
+        values: 0+100x20
+      - series: >-
+          etcd_server_request_duration_seconds_bucket{job="quorate", instance="reads", type="Range", le="0.512"}
+        values: 0+0x20
+      - series: etcd_server_request_duration_seconds_count{job="quorate", instance="reads", type="Range"}
+        values: 0+100x20
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="QuorateSlowRequests", instance="slow"}', value: 1}]
+
   - name: a prefix near its quota, once for all members
     interval: 1m
     input_series:
