@@ -70,6 +70,9 @@ void write_auth_counts(const HostAuthBackend& auth, MetricsWriter* out) {
   for (const auto& [name, counts] : all)
     out->gauge("quorate_auth_plugin_failing_seconds", "For how long a plugin has had errors and no success.",
                counts.failing_seconds, {{"plugin", name}});
+  for (const auto& [name, counts] : all)
+    out->gauge("quorate_auth_plugin_latency_seconds", "The median time of a plugin's latest calls.",
+               counts.latency_seconds, {{"plugin", name}});
   for (const auto& [name, counts] : all) {
     for (const auto& [event, value] : counts.own)
       out->counter("quorate_auth_plugin_events_total", "A plugin's own counters.", value,
@@ -116,6 +119,8 @@ void HostMetrics::write(MetricsWriter* out) {
              net_->connections_on_threads());
   out->gauge("quorate_limits_file_invalid", "1 while --limits-file is wrong and earlier limits are in force.",
              limits_->is_invalid());
+  out->gauge("quorate_limits_file_info", "1 for the digest of the --limits-file in force.", 1,
+             {{"digest", limits_->digest()}});
   write_buffers(*net_, out);
   out->gauge("quorate_build_info", "Quorate's version.", 1, {{"version", QUORATE_VERSION}});
   for (const LoadedPlugin* loaded : plugins_->loaded()) {

@@ -109,7 +109,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of a client of {{ $labels.job }} is near its end."
-          description: Run quoratectl status as root to see whose. Renew it, and make the client reconnect.
+          description: quoratectl status shows a monitor or root whose it is. Renew it, and make the client reconnect.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateclientcertificateexpiressoon
       - alert: QuorateTlsFileUnusable
         expr: quorate_tls_file_problem{job=~".*quorate.*"} > 0
@@ -180,6 +180,14 @@ groups:
           summary: "The prefix {{ $labels.prefix }} uses {{ $value | humanizePercentage }} of its quota."
           description: Raise its quota in --limits-file, or save a snapshot, delete unneeded keys and compact.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateprefixquotanearlyused
+      - alert: QuorateLimitsDiffer
+        expr: count by (job) (count by (job, digest) (quorate_limits_file_info{job=~".*quorate.*"})) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The members of {{ $labels.job }} have different limits files in force."
+          description: A client's limits and quotas depend on the member that it calls. quoratectl status names them.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratelimitsdiffer
       - alert: QuorateStorageRefusesWrites
         expr: quorate_disk_full{job=~".*quorate.*"} == 1 or quorate_engine_healthy{job=~".*quorate.*"} == 0
         for: 1m
@@ -223,6 +231,19 @@ groups:
 
   - name: quorate-latency
     rules:
+      # 0.512 is the bucket nearest to half a second.
+      - alert: QuorateSlowRequests
+        expr: >-
+          1 - sum by (job, instance) (rate(etcd_server_request_duration_seconds_bucket{job=~".*quorate.*",
+            type=~"Put|Txn|DeleteRange", le="0.512"}[5m]))
+          / sum by (job, instance) (rate(etcd_server_request_duration_seconds_count{job=~".*quorate.*",
+            type=~"Put|Txn|DeleteRange"}[5m])) >= 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the writes at {{ $labels.instance }} take over 0.5 s."
+          description: quoratectl top --slow shows the step in which they spend that time.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateslowrequests
       - alert: QuorateSlowWalSync
         expr: >-
           histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*quorate.*"}[5m])) > 0.25

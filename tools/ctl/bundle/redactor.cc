@@ -12,7 +12,8 @@ namespace {
 constexpr std::string_view kHarmlessLabels =
     "API From Local Reason Remote To Type action address alarm_type cluster_version code connected disk "
     "enforced engine event grpc_code grpc_method grpc_service grpc_type le member name op option path plugin "
-    "quantile reason result role server_go_version server_id server_version status success type use version";
+    "quantile reason result role server_go_version server_id server_version status step success type use "
+    "version";
 
 bool is_harmless(const std::string& label_name) {
   static const std::vector<std::string> names = split(kHarmlessLabels, ' ');
@@ -62,7 +63,7 @@ std::string Redactor::label(const std::string& label_name, const std::string& va
   if (label_name == "user") return name("caller", value);
   if (label_name == "subject") return name("subject", value);
   // Whoever has a certificate could find its digest here.
-  if (label_name == "key" || label_name == "digest") return number("digest", value);
+  if (label_name == "key" || label_name == "digest") return value == "none" ? value : number("digest", value);
   // Any client chooses this text.
   if (label_name == "client_api_version")
     return is_version(value) || value == "unknown" || value == "other" ? value : number("text", value);

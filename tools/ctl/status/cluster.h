@@ -44,7 +44,7 @@ struct TlsReport {
   std::map<std::string, std::set<std::string>> peer_issuers;  // by option: peers must trust one of these keys
   std::vector<DueClient> due_clients;
   std::set<std::string> renewed_keys;
-  std::map<std::string, std::string> users;  // by key; only root gets them
+  std::map<std::string, std::string> users;  // by key; only root and monitors get them
 };
 
 struct History {
@@ -57,7 +57,7 @@ struct History {
 // Of a cluster that began as a standby.
 struct StandbyReport {
   std::string role;                  // empty: the cluster never was one
-  std::vector<std::string> sources;  // URLs; only root gets them
+  std::vector<std::string> sources;  // URLs; only root and monitors get them
   uint64_t lag_revisions = 0, lag_s = 0;
 };
 
@@ -80,7 +80,8 @@ struct Report {
   History history;
   uint64_t limited_callers = 0, unenforced_callers = 0;  // over a limit of --limits-file
   bool has_invalid_limits = false, has_inactive_authorizer = false, has_unused_root_password = false;
-  bool has_read = false;  // a linearizable read through it has succeeded
+  std::string limits_digest;  // of the file in force, or "none"; empty: unknown
+  bool has_read = false;      // a linearizable read through it has succeeded
   std::map<std::string, std::pair<double, bool>> prefix_quotas;  // the used share, and whether it is enforced
   uint64_t connections = 0, connection_limit = 0;                // of clients; a limit of 0 is unknown
   uint64_t watch_lag_s = 0;
@@ -88,6 +89,7 @@ struct Report {
   std::map<std::string, std::string> plugins;        // the version of each; empty: unknown
   std::map<std::string, uint64_t> plugin_call_s;     // the age of each auth plugin's oldest call
   std::map<std::string, uint64_t> plugin_failing_s;  // for how long its calls have failed
+  std::map<std::string, double> plugin_latency_s;    // the median of its latest calls
   std::string peer_transport;                        // the plugin that it calls with; empty: unknown
   std::optional<uint64_t> leader_priority;
   // From the leader: the voters of higher priority, and why they do not lead.
@@ -100,6 +102,8 @@ struct Report {
   std::vector<uint64_t> conflicts;  // running members that have removed this one, or that it has removed
   std::set<std::pair<uint64_t, std::string>> copies;  // of other members, which it refuses; with the address
   std::vector<double> clock_offsets_s;                // how far each other member is ahead
+  std::map<uint64_t, double> round_trips_s;           // to the members that it is connected to
+  double heartbeat_s = 0;                             // 0: unknown
 };
 
 struct Member {

@@ -21,6 +21,7 @@ constexpr uint64_t kConnectionPercent = 80;
 constexpr uint64_t kWatchLagSeconds = 10;
 constexpr uint64_t kPluginCallSeconds = 10;
 constexpr uint64_t kPluginFailingSeconds = 10;
+constexpr double kPluginSlowSeconds = 0.5;
 constexpr uint64_t kCallWaitSeconds = 5;
 constexpr double kClockSeconds = 2;  // as in the member's log
 constexpr uint64_t kMaxLag = 5000;
@@ -56,7 +57,9 @@ class Inspection {
       if (member.id == leader_) check_preferred(*member.report);
       check_clients(member, *member.report);
       check_access(member, *member.report);
+      check_plugin_latency(member, *member.report);
       check_clock(member, *member.report);
+      check_links(member, *member.report);
       check_sources(member, *member.report);
     }
     for (const Report& report : cluster_.strangers)
@@ -68,6 +71,7 @@ class Inspection {
     check_dead_endpoints();
     std::ranges::move(find_tls_problems(cluster_, now_), std::back_inserter(findings_));
     check_prefix_quotas();
+    check_same_limits();
     check_versions();
     check_auth_plugins();
     check_plugin_versions();
@@ -359,18 +363,44 @@ class Inspection {
                " enforces nothing, because authentication is off. Run \"quoratectl auth enable\".");
   }
 
+  void check_plugin_latency(const Member& member, const Report& report) {
+    for (const auto& [plugin, seconds] : report.plugin_latency_s) {
+      if (seconds >= kPluginSlowSeconds)
+        warn("plugin-slow", member.id,
+             join({"Calls to ", printable(plugin), " on ", label_of(member), " take ",
+                   format_fixed(seconds, 1),
+                   " s, and logins and new tokens wait for them. Check the service behind the plugin."},
+                  ""));
+    }
+  }
+
+  // Both ends measure a link. It is reported once, and only if the other end does not contradict.
+  void check_links(const Member& member, const Report& report) {
+    for (const auto& [id, seconds] : report.round_trips_s) {
+      const auto other = std::ranges::find(cluster_.members, id, &Member::id);
+      if (report.heartbeat_s == 0 || seconds <= report.heartbeat_s || other == cluster_.members.end())
+        continue;
+      if (const std::optional<Report>& back = other->report;
+          back && back->round_trips_s.contains(member.id)) {
+        if (&*other < &member || back->round_trips_s.at(member.id) <= back->heartbeat_s) continue;
+      }
+      warn("slow-link", 0,
+           join({"A round trip between ", label_of(member), " and ", label_of(*other), " takes ",
+                 format_fixed(1000 * seconds, 0), " ms, which is more than the heartbeat interval of ",
+                 format_fixed(1000 * report.heartbeat_s, 0),
+                 " ms. Writes and linearizable reads may wait for it. ",
+                 "Check the network between them, and whether one of them is too busy to respond."},
+                ""));
+    }
+  }
+
   // Once for each prefix, as the member with the highest share has it.
   void check_prefix_quotas() {
     std::map<std::string, std::pair<double, bool>> highest;
-    std::set<std::vector<std::pair<std::string, bool>>> variants;
     for (const Member& member : cluster_.members) {
-      if (!member.report || member.report->quorate_version.empty()) continue;
-      std::vector<std::pair<std::string, bool>> own;
-      for (const auto& [prefix, use] : member.report->prefix_quotas) {
+      if (!member.report) continue;
+      for (const auto& [prefix, use] : member.report->prefix_quotas)
         highest[prefix] = std::max(highest[prefix], use);
-        own.emplace_back(prefix, use.second);
-      }
-      variants.insert(std::move(own));
     }
     for (const auto& [prefix, use] : highest) {
       const auto [share, is_enforced] = use;
@@ -385,7 +415,25 @@ class Inspection {
                  ". Run \"quoratectl du\"."},
                 ""));
     }
-    if (variants.size() > 1)
+  }
+
+  // A member without a digest still shows its quotas.
+  void check_same_limits() {
+    LabelsByVersion by_digest;
+    std::set<std::map<std::string, bool>> quotas;
+    for (const Member& member : cluster_.members) {
+      if (!member.report || member.report->quorate_version.empty()) continue;
+      if (const std::string& digest = member.report->limits_digest; !digest.empty())
+        by_digest[digest].push_back(label_of(member));
+      std::map<std::string, bool> own;
+      for (const auto& [prefix, use] : member.report->prefix_quotas) own[prefix] = use.second;
+      quotas.insert(std::move(own));
+    }
+    if (by_digest.size() > 1)
+      warn("limits-differ", 0,
+           "The members have different limits files: " + list_versions(by_digest) +
+               ". Give all the same --limits-file.");
+    else if (quotas.size() > 1)
       warn("quotas-differ", 0,
            "The members have different quotas for prefixes. Give all the same --limits-file.");
   }
