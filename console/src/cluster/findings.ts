@@ -28,6 +28,7 @@ const WAIT_REASONS = new Map([
 const WAIT_FOR_MEMORY = ["memory, because a client reads slowly or not at all", "See who asks for much under Clients."];
 const PLUGIN_CALL_SECONDS = 10;
 const PLUGIN_FAILING_SECONDS = 10;
+const PLUGIN_SLOW_SECONDS = 0.5;
 const CLOCK_SECONDS = 2;
 const RIVAL_MS = 3000;
 const DAY_MS = 86_400_000;
@@ -241,7 +242,16 @@ function* checkPrefixQuotas(cluster: Cluster): Generator<Finding> {
     const problem = `The prefix ${subject} uses ${formatUse(value, 1)} of its quota${effect}.`;
     yield { ...warning("prefix-quota", problem), page: "space" };
   }
-  if (new Set(ofMembers.map((samples) => JSON.stringify(samples.map(({ labels }) => labels)))).size > 1) {
+  const byDigest = new Map<string, string[]>();
+  for (const member of cluster.members) {
+    const digest = named(member.report?.metrics ?? [], "quorate_limits_file_info")[0]?.labels.digest;
+    if (digest) byDigest.set(digest, [...(byDigest.get(digest) ?? []), labelOf(member)]);
+  }
+  if (byDigest.size > 1) {
+    const files = [...byDigest].map(([digest, labels]) => `${digest} on ${labels.join(", ")}`).join("; ");
+    const problem = `The members have different limits files: ${files}.`;
+    yield warning("limits-differ", problem, "Give all the same --limits-file.");
+  } else if (new Set(ofMembers.map((samples) => JSON.stringify(samples.map(({ labels }) => labels)))).size > 1) {
     const problem = "The members have different quotas for prefixes.";
     yield warning("quotas-differ", problem, "Give all the same --limits-file.");
   }
@@ -273,6 +283,11 @@ function* checkAccess(label: string, metrics: Sample[]): Generator<Finding> {
     const problem = `Calls to ${plugin} on ${label} have had errors and no success for ${age} s.`;
     yield warning("plugin-fails", problem, "Check the service behind the plugin; the member's log has the error.");
   }
+  for (const { labels, value } of named(metrics, "quorate_auth_plugin_latency_seconds")) {
+    if (value < PLUGIN_SLOW_SECONDS) continue;
+    const problem = `Calls to ${labels.plugin ?? ""} on ${label} take ${value.toFixed(1)} s.`;
+    yield warning("plugin-slow", problem, "Logins and new tokens wait for them. Check the service behind the plugin.");
+  }
   if (total(metrics, "quorate_root_password_unused") > 0) {
     const problem = `Authentication is off, although ${label} has ETCD_ROOT_PASSWORD.`;
     const advice = "It applies only to a new cluster. Run “quoratectl user add root” and “quoratectl auth enable”.";
@@ -292,6 +307,29 @@ function* checkClock(label: string, metrics: Sample[]): Generator<Finding> {
   const offset = `${formatCount(Math.round(Math.abs(seconds)))} s ${seconds > 0 ? "behind" : "ahead of"}`;
   const advice = "Tokens and certificates may be refused. Synchronize the clocks.";
   yield warning("clock", `The clock of ${label} is ${offset} the others.`, advice);
+}
+
+/** The round trip in seconds and whether it is slow, as `from` measures it. */
+function linkOf(from: Member, to: Member): { seconds: number; isSlow: boolean } | undefined {
+  const metrics = from.report?.metrics ?? [];
+  const id = BigInt(to.id).toString(16);
+  const seconds = named(metrics, "quorate_peer_round_trip_seconds").find(({ labels }) => labels.member === id)?.value;
+  const heartbeat = total(metrics, "quorate_heartbeat_interval_seconds");
+  return seconds === undefined ? undefined : { seconds, isSlow: heartbeat > 0 && seconds > heartbeat };
+}
+
+function* checkLinks({ members }: Cluster): Generator<Finding> {
+  const advice =
+    "Writes and linearizable reads may wait for it. Check the network between them, and whether one of them is too " +
+    "busy to respond.";
+  for (const [index, one] of members.entries()) {
+    for (const other of members.slice(index + 1)) {
+      const ends = [linkOf(one, other), linkOf(other, one)].flatMap((end) => end ?? []);
+      if (!ends[0] || !ends.every(({ isSlow }) => isSlow)) continue;
+      const time = `${formatCount(Math.round(1000 * ends[0].seconds))} ms, which is more than the heartbeat interval`;
+      yield warning("slow-link", `A round trip between ${labelOf(one)} and ${labelOf(other)} takes ${time}.`, advice);
+    }
+  }
 }
 
 function* checkCopies(cluster: Cluster, member: Member): Generator<Finding> {
@@ -353,7 +391,7 @@ export function findProblems(cluster: Cluster, now: number): Finding[] {
       findings.push(...checkHistory(report.metrics, now), ...checkPreferred(cluster, report.metrics));
     }
   }
-  findings.push(...checkTls(cluster, now), ...checkPrefixQuotas(cluster));
+  findings.push(...checkTls(cluster, now), ...checkPrefixQuotas(cluster), ...checkLinks(cluster));
   const versions = new Set(reportsOf(cluster).flatMap(({ version, metrics }) => (metrics.length > 0 ? version : [])));
   if (versions.size > 1) {
     const problem = `The members run different versions: ${[...versions].join(", ")}.`;
