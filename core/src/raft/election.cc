@@ -225,8 +225,13 @@ void RaftCore::count_vote(MemberId from, bool granted) {
     case VoteResult::kPending:
       if (!granted) expect_less(pre != nullptr);
       return;
-    case VoteResult::kLost:
-      return vote_refused();
+    case VoteResult::kLost: {
+      // Two voters refuse each other at the same moment, so only their ranks can end a series of split votes.
+      const bool keeps_splitting = pre == nullptr && votes_cast_ >= 2;
+      vote_refused();
+      if (keeps_splitting) set_vote_timer(options_.retry_ticks);
+      return;
+    }
     case VoteResult::kWon:
       return pre != nullptr ? become_candidate(false) : become_leader();
   }

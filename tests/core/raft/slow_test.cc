@@ -94,6 +94,20 @@ TEST(SlowElection, OnlyFailedVotesWidenTheTimerUntilThereIsALeader) {
   EXPECT_NEAR(vote(), 132, 2);
 }
 
+TEST(SlowElection, VotesThatKeepSplittingWidenTheTimerOfARefusedCandidate) {
+  Node node = solo(2, 1);
+  node->set_priority(kTwo, 9);  // so this member has rank 3
+  const auto split = [&] {
+    win_pre_vote(node);
+    node.finish_writes();
+    node->step(kTwo, VoteResponse{node->term(), false, {}, {}});
+    return ticks_until_pre_vote(node);
+  };
+  EXPECT_NEAR(split(), 12, 2);
+  EXPECT_NEAR(split(), 123, 8);
+  EXPECT_NEAR(split(), 205, 15);
+}
+
 TEST(SlowTransfer, WaitsForTheMajorityButNotForEver) {
   for (const bool commits : {true, false}) {
     Node node = solo(3, 1);
