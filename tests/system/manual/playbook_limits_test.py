@@ -70,10 +70,18 @@ class Limits(Planned):
         taken = subprocess.check_output("git init -q; git add .; git ls-files", shell=True, cwd=self.folder, text=True)
         self.assertEqual(taken.split(), [".gitignore", "inventory/variables.yml", "limits.toml"])
 
+    def test_a_folder_without_limits_leaves_the_machines_alone(self):
+        self.as_in_0_10_0()
+        for name in ("n1", "n2", "n3"):
+            self.own(name).unlink()
+        self.assertNotIn("limits", self.call_setup())
+        self.assertEqual((self.shared.exists(), self.sources()), (False, [""] * 3))
+
     def test_files_that_disagree_are_named_and_kept(self):
         self.as_in_0_10_0(n1=LIMITS, n2=LOWER)
         before = self.copies()
         self.assertRegex(self.call_setup(), "differ from each other.*n1/limits.toml.*n2/limits.toml.*n3/limits.toml")
+        self.assertIn("a new member gets no limits", self.call_setup())
         self.assertEqual((self.shared.exists(), self.copies()), (False, before))
         self.assertEqual(self.sources(), ["members/n1/limits.toml", "members/n2/limits.toml", ""])
 
@@ -101,6 +109,7 @@ class Limits(Planned):
     def test_a_lost_file_does_not_bring_older_limits_back(self):
         before = self.copies()
         self.shared.unlink()
+        self.assertIn("limits.toml is missing", self.call_setup())
         self.refuses("limits.toml is missing")
         self.shared.symlink_to("nowhere")
         self.assertRegex(self.call_setup(), "cannot read .*limits.toml")

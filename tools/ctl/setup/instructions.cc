@@ -190,10 +190,15 @@ void explain_limits(const Directory& directory, const LimitsUpdate& update) {
                 "deploy.yml, or copy it to each, also of a standby, and run there as root:"});
     print_member_install(kLimitsFile);
   }
+  if (update.is_lost)
+    print_error("Warning: " + file +
+                " is missing, and the copies in the members' folders may be older. Put it back, or copy "
+                "/etc/quorate/member/limits.toml from a member\n");
   if (update.differing.empty()) return;
   print_error("Warning: these files differ from " + (std::filesystem::exists(file) ? file : "each other") +
               ", and are left alone: " + join(update.differing, ", ") + ". To give all members the same " +
-              "limits, put those into " + file + ", delete these files, and run setup again\n");
+              "limits, put those into " + file + ", delete these files, and run setup again" +
+              (std::filesystem::exists(file) ? "\n" : ". Until then, a new member gets no limits\n"));
 }
 
 void explain_rules(const Directory& directory, bool is_first_call) {

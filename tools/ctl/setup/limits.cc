@@ -55,10 +55,14 @@ LimitsUpdate adopt_limits(const fs::path& directory, const std::vector<fs::path>
   const auto agrees = [&](const std::string& text) {
     return significant_lines(text) == significant_lines(texts[0]);
   };
+  if (texts.empty() && !folders.empty()) return {};  // the limits are kept on the machines
   if (!std::ranges::all_of(texts, agrees)) {
     for (const fs::path& folder : folders) fs::remove(folder / kLimitsBase);  // they are no longer copies
     return {.differing = paths};
   }
+  // The playbooks deliver the shared file without updating its copies, so these may be older than the members'.
+  if (std::ranges::any_of(folders, [](const fs::path& folder) { return fs::exists(folder / kLimitsBase); }))
+    return {.is_lost = true, .differing = {}};
   for (size_t i = 0; i < paths.size(); ++i)
     write_files(fs::path(paths[i]).parent_path(), {{kLimitsBase, texts[i]}});
   write_files(directory, {{kLimitsFile, texts.empty() ? kNoLimits : texts[0]}});

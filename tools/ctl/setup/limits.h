@@ -15,12 +15,13 @@ inline constexpr char kLimitsFile[] = "limits.toml";
 
 struct LimitsUpdate {
   bool is_adopted = false;   // the file at the top is new, and was made from the members' files
+  bool is_lost = false;      // the file at the top is gone, and only its copies are left
   bool has_changed = false;  // a member's copy was replaced by another text
   // The members' files that disagree, if there is no file at the top. Otherwise the edited copies.
   std::vector<std::string> differing;
 };
 
-// Makes the file at the top if it is missing and the members' files agree, and then updates the copies.
+// Makes the file at the top if there has never been one and the members' files agree, and then updates the copies.
 LimitsUpdate update_limits(const std::filesystem::path& directory, Record& record);
 // Returns the files for the folder of a new member.
 Files first_limits(const std::filesystem::path& directory);

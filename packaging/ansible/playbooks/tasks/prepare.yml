@@ -31,10 +31,10 @@
   ansible.builtin.include_tasks: directories.yml
   when: quorate_steps.directories | length > 0
 
-# The check below needs it. systemd makes it only at the first start, and then gives it to the service.
+# The tarball does not make it.
 - name: Create the folder for logs
   ansible.builtin.command:
-    argv: [install, --directory, --mode=755, /var/log/quorate]
+    argv: [install, --directory, --mode=750, --owner=quorate, --group=quorate, /var/log/quorate]
     creates: /var/log/quorate
   when: quorate_steps.environment.values() | select('search', '/var/log/quorate/') | list | length > 0
 

@@ -18,8 +18,8 @@ def limits_of(layout: Layout, member: Service) -> Path | None:
     shared_path, own_path = layout.folder / LIMITS_FILE, layout.folder / member.folder / LIMITS_FILE
     shared, own, base = map(_read, (shared_path, own_path, own_path.with_name(f".{LIMITS_FILE}.base")))
     if shared is None and base is not None:
-        raise Refusal(f"{shared_path} is missing, and the member's copy may be older. Put it back, or run "
-                      "`quoratectl setup`, which makes it from the copies.")
+        raise Refusal(f"{shared_path} is missing, and the member's copy may be older. Put it back, or copy "
+                      "/etc/quorate/member/limits.toml from a member.")
     if shared is None:
         return None if own is None else own_path
     if own is None or own in (shared, base) or (base is None and not has_settings(own)):
