@@ -207,6 +207,15 @@ TEST(AccessPlan, KeepsARightThatMovesToAnotherRoleOrRange) {
   }
 }
 
+TEST(AccessPlan, NeverJoinsARoleForSnapshotsWithTheKeysOfTheOtherState) {
+  const std::map<std::string, Role> roles = {{"quorate:backup", {}}, {"all", role_with({"a", "z"}, kRead)}};
+  const State saver{roles, {{"u", {"quorate:backup"}}}}, reader{roles, {{"u", {"all"}}}};
+  for (const auto& plan : {make_plan(saver, reader, ""), make_plan(reader, saver, "")}) {
+    ASSERT_EQ(plan.size(), 2u);
+    EXPECT_EQ(plan[0].at(0).kind, Step::kRevokeRole);
+  }
+}
+
 TEST(AccessPlan, TakesTheCallersRootLast) {
   const State before{{{"old", {}}}, {{"a", {kRoot}}, {"b", {kRoot, "old"}}, {"c", {kRoot}}}};
   const std::vector<Stage> plan = make_plan(before, {{}, {{"a", {}}, {"b", {}}, {"c", {}}}}, "b");

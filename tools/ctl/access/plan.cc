@@ -13,6 +13,7 @@ namespace {
 enum StageName {
   kAddUsers,  // alone, because each costs the server a password hash
   kAddRoles,
+  kRevokeEarly,
   kWidenEarly,
   kGrantEarly,
   kRevokeRoles,
@@ -26,6 +27,12 @@ enum StageName {
   kRevokeOwnRoot,
   kStageCount
 };
+
+// Together with read permission on all keys, these roles get the hashes of all passwords. So a user loses
+// them before it gains keys, and gains them after it has lost keys.
+bool unlocks_snapshots(const std::string& role) {
+  return role == "quorate:backup" || role == "quorate:standby";
+}
 
 template <typename Value>
 const Value& value_or_empty(const std::map<std::string, Value>& map, const std::string& name) {
@@ -58,7 +65,8 @@ class Planner {
     for (const std::string& role : roles) {
       if (value_or_empty(target_.users, user).contains(role)) continue;
       losing_holders_.insert(role);
-      const StageName stage = role != kRoot ? kRevokeRoles : user != caller_ ? kRevokeRoot : kRevokeOwnRoot;
+      StageName stage = unlocks_snapshots(role) ? kRevokeEarly : kRevokeRoles;
+      if (role == kRoot) stage = user != caller_ ? kRevokeRoot : kRevokeOwnRoot;
       if (!is_deleted) stages_[stage].push_back({Step::kRevokeRole, user, role});
     }
   }
@@ -89,7 +97,7 @@ class Planner {
     if (!current_.users.contains(user)) stages_[kAddUsers].push_back({Step::kAddUser, user});
     for (const std::string& role : roles) {
       if (!value_or_empty(current_.users, user).contains(role))
-        stages_[narrowed_.contains(role) ? kGrantLate : kGrantEarly].push_back(
+        stages_[narrowed_.contains(role) || unlocks_snapshots(role) ? kGrantLate : kGrantEarly].push_back(
             {Step::kGrantRole, user, role});
     }
   }

@@ -60,7 +60,8 @@ LimitsUpdate adopt_limits(const fs::path& directory, const std::vector<fs::path>
     for (const fs::path& folder : folders) fs::remove(folder / kLimitsBase);  // they are no longer copies
     return {.differing = paths};
   }
-  // The playbooks deliver the shared file without updating its copies, so these may be older than the members'.
+  // The playbooks deliver the shared file without updating its copies, so these may be older than the
+  // members'.
   if (std::ranges::any_of(folders, [](const fs::path& folder) { return fs::exists(folder / kLimitsBase); }))
     return {.is_lost = true, .differing = {}};
   for (size_t i = 0; i < paths.size(); ++i)

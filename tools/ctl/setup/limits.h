@@ -21,7 +21,8 @@ struct LimitsUpdate {
   std::vector<std::string> differing;
 };
 
-// Makes the file at the top if there has never been one and the members' files agree, and then updates the copies.
+// Makes the file at the top if there has never been one and the members' files agree, and then updates the
+// copies.
 LimitsUpdate update_limits(const std::filesystem::path& directory, Record& record);
 // Returns the files for the folder of a new member.
 Files first_limits(const std::filesystem::path& directory);
