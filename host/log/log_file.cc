@@ -10,6 +10,7 @@
 #include <cstring>
 #include <ctime>
 #include <filesystem>
+#include <mutex>
 #include <vector>
 
 namespace quorate::host {
@@ -34,6 +35,14 @@ std::string time_for_name(bool local) {
   size_t size = std::strftime(text, sizeof text, kTimeFormat, &parts);
   std::string milliseconds = std::to_string(1000 + now.tv_nsec / 1'000'000);
   return std::string(text, size) + "." + milliseconds.substr(1);
+}
+
+// Under systemd, stdout and stderr are one socket.
+bool is_same_as_stderr(int fd) {
+  struct stat own {};
+  struct stat other {};
+  return fstat(fd, &own) == 0 && fstat(STDERR_FILENO, &other) == 0 && own.st_dev == other.st_dev &&
+         own.st_ino == other.st_ino;
 }
 
 Status cannot_open(const std::string& path) {
@@ -64,6 +73,7 @@ Status LogTarget::duplicate(int fd, const std::string& name, std::unique_ptr<Log
   if (copy < 0) return Status(Code::kIo, name + ": " + std::strerror(errno));
   out->reset(new LogTarget);
   (*out)->fd_ = copy;
+  (*out)->shares_stderr_ = is_same_as_stderr(copy);
   return {};
 }
 
@@ -84,6 +94,7 @@ Status LogTarget::open_file() {
   // O_NONBLOCK: the open file is ours alone, and may be a FIFO.
   fd_ = ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, mode_);
   if (fd_ < 0) return cannot_open(path_);
+  shares_stderr_ = is_same_as_stderr(fd_);
   struct stat info {};
   size_ = fstat(fd_, &info) == 0 && S_ISREG(info.st_mode) ? static_cast<uint64_t>(info.st_size) : 0;
   return {};
@@ -104,6 +115,9 @@ Status LogTarget::reopen() {
 bool LogTarget::write(std::string_view line, const std::atomic<bool>& abandoned) {
   if (rotation_ && size_ + line.size() > rotation_->max_bytes && size_ > 0) rotate();
   size_ += line.size();
+  // A long line leaves in pieces, between which the other thread's line would land.
+  static std::mutex stderr_mutex;
+  const auto lock = shares_stderr_ ? std::unique_lock(stderr_mutex) : std::unique_lock<std::mutex>();
   while (!line.empty() && !is_lost_) {
     pollfd room{fd_, POLLOUT, 0};
     int ready = poll(&room, 1, 50);

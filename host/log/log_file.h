@@ -37,6 +37,7 @@ class LogTarget {
   void delete_old_files();
 
   int fd_ = -1;
+  bool shares_stderr_ = false;
   bool is_lost_ = false;  // nobody will ever read it
   std::string path_;      // of a file
   mode_t mode_ = 0;
