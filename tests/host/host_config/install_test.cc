@@ -37,6 +37,13 @@ TEST(Install, TheUnitAllowsEveryAddressFamilyInUse) {
     EXPECT_NE(line.find(family), std::string::npos) << family;
 }
 
+// LogsDirectory= stops a member whose folder for logs is a link or a mount.
+TEST(Install, TheUnitMayWriteItsLogsAndLeavesTheirFolderAsItIs) {
+  const std::string unit = read_text(QUORATE_SOURCE_DIR "/packaging/quorate.service");
+  EXPECT_NE(unit.find("\nReadWritePaths=-/var/log/quorate\n"), std::string::npos);
+  EXPECT_EQ(unit.find("\nLogsDirectory="), std::string::npos);
+}
+
 // From systemd 257 on, DynamicUser= alone puts /var/tmp on a tmpfs that is too small for a snapshot.
 TEST(Install, EveryUnitKeepsItsTemporaryFilesOnDisk) {
   int units = 0;

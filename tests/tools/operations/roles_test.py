@@ -78,14 +78,19 @@ class AuditLog(Secured):
                          ("root", "ok", [{"key": "k", "access": "write"}]))
         self.assertFalse([one for one in self.records("m0.log") if one["method"].endswith("/Range")])
 
-    def test_long_records_stay_whole_in_the_stream_of_the_log(self):
-        self.start("--audit-log=stdout", "--audit-log-results", "--warning-unary-request-duration=1ns")
-        headers = {"Authorization": self.member.call("auth/authenticate", {"name": "root", "password": "r"})["token"]}
-        puts = [{"request_put": {"key": f"{number:04}" * 200}} for number in range(100)]
-        for _ in range(40):
-            self.member.call("kv/txn", {"success": puts}, headers)
-        self.await_revision(41, "m0.log")  # which parses every record
-        self.assertEqual(len([one for one in self.records("m0.log") if "mod-revision" in one]), 40)
+    def test_long_records_stay_whole_in_a_pipe_that_the_log_shares(self):
+        [member] = self.plan(1)
+        process = self.enterContext(subprocess.Popen(
+            [f"{BUILD}/bin/quorate", f"--data-dir={member.data}", f"--listen-client-urls={member.urls['client']}",
+             f"--advertise-client-urls={member.urls['client']}", f"--listen-peer-urls={member.urls['peer']}",
+             "--audit-log=stdout", "--audit-log-results", "--warning-unary-request-duration=1ns"],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
+        self.addCleanup(process.kill)
+        self.assertTrue(any(b"ready to serve client requests" in line for line in process.stdout))
+        puts = [{"request_put": {"key": f"{number:04}" * 100}} for number in range(100)]
+        for _ in range(40):  # Both threads wait for the full pipe meanwhile.
+            member.call("kv/txn", {"success": puts})
+        self.assertTrue(any(json.loads(line).get("mod-revision") == 41 for line in process.stdout))
 
     def test_a_v2_swap_that_lost_has_failed_and_shows_no_value(self):
         self.start("--audit-log=@/audit.log", "--audit-log-results", "--enable-v2")
