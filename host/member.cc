@@ -13,6 +13,7 @@
 #include "host/process/memory.h"
 #include "host/process/notify.h"
 #include "host/process/signals.h"
+#include "host/serve/collector_dialer.h"
 #include "host/serve/http_routes.h"
 #include "host/serve/shutdown.h"
 #include "host/start.h"
@@ -69,6 +70,7 @@ class Member {
     make_loop();
     make_dialer();
     make_net();
+    make_collector_dialer();
     make_auth();
     // A client that comes while the node starts waits in the system's queue. One that is refused would back
     // off, and stay away longer than the start takes.
@@ -102,8 +104,9 @@ class Member {
   }
 
   void make_dialer() {
-    dialer_ = std::make_unique<PeerDialer>(executor_.get(), peer_transport(), parts_.peer_limits,
-                                           parts_.plugin_config.peer_transport);
+    dialer_ =
+        std::make_unique<PeerDialer>(executor_.get(), find_transport(parts_.plugin_config.peer_transport),
+                                     parts_.peer_limits, parts_.plugin_config.peer_transport);
     dialer_->secure_with(parts_.channel.get());
     dialer_->dial_from(config_.peer_source);
     // As in etcd. Whoever forges the records can name a host for which a public CA gives them a certificate.
@@ -127,6 +130,17 @@ class Member {
     net.eager_io_threads = config_.values.boolean("io-threads-eager");
     net_ = std::make_unique<Net>(executor_.get(), nullptr, net);
     parts_.source.use(executor_.get(), net_.get());
+  }
+
+  void make_collector_dialer() {
+    const std::string& url = config_.node.tracing.url;
+    if (url.empty()) return;
+    plugin::Transport* const grpc = find_transport("transport-grpc");
+    if (grpc == nullptr)
+      return say(LogLevel::kWarn, "traces are not exported; add transport-grpc to plugins.toml");
+    collector_ = std::make_unique<CollectorDialer>(executor_.get(), grpc);
+    collector_->use(net_.get());
+    say(LogLevel::kInfo, "exporting traces", json_fields({{"collector", url}}));
   }
 
   // Raises the limit on open files, and returns how many of them connections may use.
@@ -167,6 +181,8 @@ class Member {
     environment.stopwatch = &machine().clock;
     environment.dialer = dialer_.get();
     environment.source = &parts_.source;
+    environment.collector = collector_.get();
+    environment.loop_idle_ns = &executor_->idle_ns();
     environment.new_sha256 = new_sha256;
     environment.log_write_began = wal_watchdog_->write_began();
     environment.running_ns = wal_watchdog_->running_ns();
@@ -218,12 +234,11 @@ class Member {
         Shutdown::Parts{config_.node, *parts_.log, *executor_, *net_, *node_, [this] { stop_dialing(); }});
   }
 
-  // The one that [peer] names; plugins.toml was refused without it.
-  plugin::Transport* peer_transport() const {
+  // Null if it is not loaded. plugins.toml was refused without the one that [peer] names.
+  plugin::Transport* find_transport(std::string_view name) const {
     for (size_t i = 0; i < parts_.transports.size(); ++i) {
       const PluginRequest& request = parts_.plugin_config.transports[i].request;
-      if (full_plugin_name(request.kind, request.name) == parts_.plugin_config.peer_transport)
-        return parts_.transports[i].get();
+      if (full_plugin_name(request.kind, request.name) == name) return parts_.transports[i].get();
     }
     return nullptr;
   }
@@ -295,6 +310,7 @@ class Member {
 
   void stop_dialing() {
     if (dialer_) dialer_->use(nullptr);
+    if (collector_) collector_->stop();
     parts_.source.stop();
   }
 
@@ -321,6 +337,7 @@ class Member {
     }
     node_.reset();
     dialer_.reset();
+    collector_.reset();
     executor_.reset();
     auth_.reset();
     parts_.audit_log.close();
@@ -336,6 +353,7 @@ class Member {
   std::optional<WalWatchdog> wal_watchdog_;
   std::unique_ptr<AsioExecutor> executor_;
   std::unique_ptr<PeerDialer> dialer_;
+  std::unique_ptr<CollectorDialer> collector_;
   std::unique_ptr<HostAuthBackend> auth_;
   std::unique_ptr<Node> node_;
   gateway::Router router_{http_access(config_)};

@@ -13,6 +13,7 @@
 #include "host/config/config_auth.h"
 #include "host/config/config_tls.h"
 #include "host/config/system_info.h"
+#include "host/config/tracing_flags.h"
 #include "wire/primitive.h"
 
 namespace quorate::host {
@@ -710,7 +711,7 @@ Status check_feature_gates(const std::string& text, std::vector<Notice>* notices
 
 Status build_config(Config* config) {
   for (Status (*step)(Config*) : {read_log, check_verdicts, read_places, read_cluster, read_directories,
-                                  read_times, read_limits, read_words, read_auth})
+                                  read_times, read_limits, read_words, read_auth, read_tracing_flags})
     if (Status s = step(config); !s.ok()) return s;
   if (!config->will_serve) return {};
   warn_of_plaintext_listeners(config);

@@ -33,7 +33,6 @@ constexpr char kBbolt[] = "it tunes bbolt; an engine's options are in plugins.to
 constexpr char kNoDiscovery[] =
     "a discovery service is not supported; a new member needs --initial-cluster or --discovery-srv";
 constexpr char kComparing[] = "members compare their state every second";
-constexpr char kNoTracing[] = "traces are not exported";
 constexpr char kLongGone[] = "etcd ignores it, too";
 
 }  // namespace
@@ -216,15 +215,15 @@ const std::vector<FlagRow> kFlags = {
      "basic, or extensive, which adds a latency histogram for each RPC."},
     {kMonitoring, "listen-metrics-urls", kUrls, "", kHonoured,
      "More URLs that serve only /metrics, /health, /livez and /readyz."},
-    {kMonitoring, "enable-distributed-tracing", kBool, "false", kNoEffect, "Export traces.", kNoTracing},
-    {kMonitoring, "distributed-tracing-address", kText, "localhost:4317", kNoEffect,
-     "Address of the trace collector.", kNoTracing},
-    {kMonitoring, "distributed-tracing-service-name", kText, "etcd", kNoEffect, "Service name in traces.",
-     kNoTracing},
-    {kMonitoring, "distributed-tracing-instance-id", kText, "", kNoEffect, "Instance ID in traces.",
-     kNoTracing},
-    {kMonitoring, "distributed-tracing-sampling-rate", kSigned, "0", kNoEffect, "Samples per million spans.",
-     kNoTracing},
+    {kMonitoring, "enable-distributed-tracing", kBool, "false", kHonoured,
+     "Export a span for each sampled unary call to an OpenTelemetry collector."},
+    {kMonitoring, "distributed-tracing-address", kText, "localhost:4317", kHonoured,
+     "HOST:PORT or unix:///PATH at which the collector takes OTLP over gRPC, without TLS."},
+    {kMonitoring, "distributed-tracing-service-name", kText, "etcd", kHonoured, "The spans' service.name."},
+    {kMonitoring, "distributed-tracing-instance-id", kText, "", kHonoured,
+     "The spans' service.instance.id. Empty: --name."},
+    {kMonitoring, "distributed-tracing-sampling-rate", kSigned, "0", kHonoured,
+     "How many of a million calls are sampled. A call's traceparent header overrides it."},
 
     {kLogging, "logger", kText, "zap", kHonoured, "zap: structured lines, the only choice."},
     {kLogging, "log-outputs", kList, "default", kHonoured,

@@ -184,6 +184,7 @@ struct AsioExecutor::Impl final : public Readiness {
     const uint64_t slept = real_monotonic_ns() - began;
     event_is_near = slept < kSoon;
     slept_ns += slept;
+    idle_ns += slept;
   }
 
   void look_how_busy() {
@@ -357,6 +358,7 @@ struct AsioExecutor::Impl final : public Readiness {
   uint64_t asio_due_ns = 0;
   uint64_t counted_from_ns = 0;
   uint64_t slept_ns = 0;  // since then
+  uint64_t idle_ns = 0;
   bool is_busy = false;
   uint64_t now_ns = real_monotonic_ns();
 
@@ -470,6 +472,7 @@ void AsioExecutor::add_turn_end(TurnEnd* who) { impl_->turn_ends.push_back(who);
 void AsioExecutor::remove_turn_end(TurnEnd* who) { std::erase(impl_->turn_ends, who); }
 void AsioExecutor::again() { impl_->must_not_block = true; }
 bool AsioExecutor::is_busy() const { return impl_->is_busy; }
+const uint64_t& AsioExecutor::idle_ns() const { return impl_->idle_ns; }
 void AsioExecutor::need_turn_end() {
   if (!impl_->in_turn) again();
 }

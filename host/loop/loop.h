@@ -102,6 +102,8 @@ class AsioExecutor final : public Executor {
   void again();
   // [loop] It had work for more than half of the last few milliseconds.
   bool is_busy() const;
+  // [loop] How long it has slept since it was made. The reference is valid as long as the executor.
+  const uint64_t& idle_ns() const;
   // [loop] Makes sure that turn-end hooks run soon even if nothing happens: for callers outside any turn.
   void need_turn_end();
 

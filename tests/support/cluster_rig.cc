@@ -240,7 +240,8 @@ Status ClusterRig::start(size_t i) {
   environment.engine = m.engine_object.get();
   environment.engine_capabilities = capabilities;
   environment.stopwatch = &m.machine->stopwatch();
-  environment.dialer = m.dialer.get();
+  environment.dialer = environment.collector = m.dialer.get();
+  environment.loop_idle_ns = &m.machine->idle_ns();
   environment.new_sha256 = new_zero_digest;
   environment.auth = m.auth.get();
   NodeEvents events;

@@ -130,6 +130,8 @@ void VirtualClient::start(plugin::ClientSession* session, RemoteCall* call) {
   std::vector<plugin::Header> metadata;
   if (call->requires_leader) metadata.push_back({{"hasleader", 9}, {"true", 4}});
   if (!call->token.empty()) metadata.push_back({{"token", 5}, {call->token.data(), call->token.size()}});
+  if (!call->traceparent.empty())
+    metadata.push_back({{"traceparent", 11}, {call->traceparent.data(), call->traceparent.size()}});
   info.metadata = {metadata.data(), metadata.size()};
   if (Status s = session->open_call(info, call, call->writer_.out()); !s.ok()) {
     return call->end(api::GrpcCode::kUnavailable, s.text());

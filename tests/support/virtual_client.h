@@ -32,6 +32,7 @@ class RemoteCall final : public plugin::Counted<plugin::StreamReader> {
   std::string text;
   bool requires_leader = false;                         // WithRequireLeader of etcd's client; set it at once
   std::string token;                                    // set it at once
+  std::string traceparent;                              // set it at once
   bool stops_reading = false;                           // after the next message, for good
   bool sent = false;                                    // false after the end: no server has seen it
   bool answered() const { return ended && finished_; }  // the code is the server's own

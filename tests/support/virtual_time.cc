@@ -185,6 +185,7 @@ void Machine::run_next() {
 }
 
 void Machine::turn() {
+  idle_ns_ += time_->now_ - std::min(time_->now_, busy_until_);
   spent_ = dice_.between(turn_ns / 2, turn_ns + turn_ns / 2);
   // Only what was there when the turn began: tasks posted by tasks belong to the next turn.
   for (size_t n = posted_.size(); n > 0 && !posted_.empty(); --n) {

@@ -79,6 +79,9 @@ class Machine final : public Executor {
   // Goes on within a turn, as what is running now costs time; clock() stands still there.
   Clock& stopwatch() { return *stopwatch_; }
 
+  // How long the loop has had nothing to do, in true time.
+  const uint64_t& idle_ns() const { return idle_ns_; }
+
   // ---- What things cost
   uint64_t turn_ns = 3'000;        // a turn of the loop, on average
   uint64_t lane_delay_ns = 5'000;  // until a helper begins, on average
@@ -178,7 +181,8 @@ class Machine final : public Executor {
   uint64_t next_event_ = 0;
   bool changed_ = true;      // since next_event_ was found
   uint64_t busy_until_ = 0;  // the loop, in true time
-  uint64_t spent_ = 0;       // by what runs now
+  uint64_t idle_ns_ = 0;
+  uint64_t spent_ = 0;  // by what runs now
   bool paused_ = false;
   uint64_t rate_ppm_ = 1'000'000;
   uint64_t rate_since_true_ = 0;

@@ -38,6 +38,11 @@ struct NodeEnvironment {
   Dialer* dialer = nullptr;
   // How the source of a standby is reached. May be null. Outlives the node.
   SourceDialer* source = nullptr;
+  // How the collector of NodeOptions::tracing is reached. Its sessions speak gRPC. Null: no traces are
+  // exported. Outlives the node.
+  Dialer* collector = nullptr;
+  // How long the loop has slept since it began; only read on the loop. May be null. Outlives the node.
+  const uint64_t* loop_idle_ns = nullptr;
   // Password hashing and the auth plugins (quorate/auth.h). Null: no user can have a password. Outlives the
   // node.
   AuthBackend* auth = nullptr;

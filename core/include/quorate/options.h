@@ -31,6 +31,13 @@ struct StandbyOptions {
   uint64_t compare_interval_ns = 3600'000'000'000;  // between comparisons of hashes; 0: only when in doubt
 };
 
+// Where a member exports traces to, and of which calls.
+struct TracingOptions {
+  std::string url;                        // the collector's; empty: tracing is off
+  std::string service_name, instance_id;  // UTF-8
+  uint32_t sampling_rate = 0;             // of a million calls that bring no decision of their own
+};
+
 struct NodeOptions {
   // Identity and place.
   std::string name = "default";
@@ -89,6 +96,7 @@ struct NodeOptions {
   // calls.
   uint64_t warning_apply_ns = 100'000'000;
   uint64_t warning_unary_ns = 300'000'000;
+  TracingOptions tracing;
 
   // Entries that look at more keys are applied in slices, and others served in between.
   uint64_t apply_slice_keys = 1000;

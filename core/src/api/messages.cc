@@ -230,12 +230,16 @@ TABLE(QuotaUsage, "quoratepb.QuotaUsage", F(1, prefix), F(2, keys), F(3, current
 TABLE(UsageResponse, "quoratepb.UsageResponse", F(1, header), F(2, total), F(3, entries), F(4, quotas))
 TABLE(MemberRequest, "quoratepb.MemberRequest", F(1, ID), S(2, metrics))
 TABLE(MemberResponse, "quoratepb.MemberResponse", F(1, status), F(2, metrics), F(3, error))
-TABLE(LoadRequest, "quoratepb.LoadRequest", F(1, limit), F(2, order), F(3, totals))
+TABLE(LoadRequest, "quoratepb.LoadRequest", F(1, limit), F(2, order), F(3, totals), F(4, slow))
 TABLE(LoadEntry, "quoratepb.LoadEntry", F(1, caller), F(2, is_address), F(3, prefix), F(4, is_other),
       F(5, calls), F(6, reads), F(7, writes), F(8, bytes), F(9, scanned_keys), F(10, watches), F(11, events),
       F(12, lease_grants), F(13, time_ns), F(14, limited), F(15, behind))
 TABLE(LoadGap, "quoratepb.LoadGap", F(1, ID), F(2, name), F(3, error))
+TABLE(RequestStep, "quoratepb.RequestStep", S(1, name), F(2, time_ns))
+TABLE(SlowRequest, "quoratepb.SlowRequest", F(1, member_ID), F(2, member_name), F(3, age_ns), S(4, method),
+      F(5, caller), F(6, is_address), F(7, key), F(8, error), F(9, time_ns), F(10, steps),
+      F(11, loop_busy_ns), S(12, trace_id))
 TABLE(LoadResponse, "quoratepb.LoadResponse", F(1, header), F(2, window_seconds), F(3, total), F(4, callers),
-      F(5, prefixes), F(6, missing))
+      F(5, prefixes), F(6, missing), F(7, slow), F(8, slow_requests))
 
 }  // namespace quorate::api

@@ -63,6 +63,7 @@ struct LoadRequest {
   uint64_t limit = 0;
   Order order = Order::kLoad;
   bool totals = false;
+  bool slow = false;
   static const wire::MessageTable kTable;
 };
 
@@ -92,6 +93,28 @@ struct LoadGap {
   static const wire::MessageTable kTable;
 };
 
+struct RequestStep {
+  std::string_view name;
+  uint64_t time_ns = 0;
+  static const wire::MessageTable kTable;
+};
+
+struct SlowRequest {
+  uint64_t member_ID = 0;
+  std::string_view member_name;
+  uint64_t age_ns = 0;
+  std::string_view method;
+  std::string_view caller;
+  bool is_address = false;
+  std::string_view key;
+  std::string_view error;
+  uint64_t time_ns = 0;
+  wire::Repeated<RequestStep> steps;
+  uint64_t loop_busy_ns = 0;
+  std::string_view trace_id;
+  static const wire::MessageTable kTable;
+};
+
 struct LoadResponse {
   const ResponseHeader* header = nullptr;
   uint64_t window_seconds = 0;
@@ -99,6 +122,8 @@ struct LoadResponse {
   wire::Repeated<LoadEntry> callers;
   wire::Repeated<LoadEntry> prefixes;
   wire::Repeated<LoadGap> missing;
+  bool slow = false;
+  wire::Repeated<SlowRequest> slow_requests;
   static const wire::MessageTable kTable;
 };
 

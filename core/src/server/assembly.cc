@@ -8,13 +8,15 @@ namespace quorate::server {
 void Server::assemble_pipeline() {
   Replication& r = replication_;
   r.scheduler = std::make_unique<Scheduler>(*env_.runtime.executor, [&r] { r.pipeline->turn(*r.cluster); });
-  r.reads = std::make_unique<ReadBarriers>(
-      ReadBarriers::Parts{*r.scheduler, *storage_.raft, *env_.metrics, env_.request_timeout_ns()});
+  r.times = std::make_unique<LogTimes>(*env_.stopwatch());
+  r.reads = std::make_unique<ReadBarriers>(ReadBarriers::Parts{*r.scheduler, *storage_.raft, *env_.metrics,
+                                                               *env_.stopwatch(), env_.request_timeout_ns()});
   r.appender = std::make_unique<LogAppender>(
       LogAppender::Parts{.scheduler = *r.scheduler,
                          .log = env_.runtime.log,
                          .raft = *storage_.raft,
                          .wal = *storage_.wal,
+                         .times = *r.times,
                          .has_clients = [this] { return !context_.calls().empty(); },
                          .on_base_durable = [this] { repair_.on_base(); },
                          .on_fatal = [this](const std::string& why) { fatal(why); }});
@@ -55,7 +57,7 @@ void Server::assemble_pipeline() {
   };
   r.apply_queue = std::make_unique<ApplyQueue>(
       ApplyQueue::Parts{*r.scheduler, env_.runtime.log, *storage_.raft, *r.member_health, *r.proposals,
-                        *r.reads, state_, env_.slow_log, *env_.metrics, has_long_reads},
+                        *r.reads, state_, env_.slow_log, *r.times, *env_.metrics, has_long_reads},
       apply_events());
   r.retention = std::make_unique<LogRetention>(
       env_.runtime, *storage_.raft, *storage_.wal, env_.options.budget.lagging_log(),

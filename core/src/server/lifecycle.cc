@@ -219,6 +219,7 @@ void Server::end_calls(uint64_t deadline_ns) {
   context_.calls().when_empty([this] {
     if (!drained_) return;
     env_.runtime.executor->cancel(drain_timer_);
+    context_.timing().close();
     finish_log(env_.now_ns() + kSecond, std::exchange(drained_, nullptr));
   });
 }
@@ -229,6 +230,7 @@ Status Server::close() {
   context_.lock_cleaner().close();
   peer_service_.responses().close();
   monitor_.close();
+  context_.timing().close();
   standby_.close();
   bootstrap_.cancel_join();
   if (replication_.pipeline) replication_.pipeline->stop(api::rpc_error(api::Error::kStopped));

@@ -94,7 +94,8 @@ TEST_F(SlowLog, AUnaryCallThatTookTooLong) {
   ASSERT_EQ(found.size(), 1u);
   EXPECT_NE(found[0].find(R"("time spent":"400ms","remote":"","response type":"/etcdserverpb.KV/Put",)"
                           R"("request count":1,"request size":11,"response count":0,"response size":28,)"
-                          R"("request content":"key:\"a\" value_size:6"})"),
+                          R"("request content":"key:\"a\" value_size:6",)"
+                          R"("steps":["log sync: 400ms"],"loop busy":"0s"})"),
             std::string::npos)
       << found[0];
   EXPECT_EQ(found[0].find(R"({"start time":"2023-11-14T22:13:2)"), 0u) << found[0];

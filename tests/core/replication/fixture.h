@@ -188,8 +188,9 @@ class ComponentTest : public testing::Test {
                         ++steps;
                         scheduler.on_drained();
                       }};
-  ReadBarriers reads{{scheduler, raft, *data->env.metrics, kTimeoutNs}};
-  LogAppender appender{{scheduler, log.get(), raft, *data->storage.wal, [] { return true; },
+  LogTimes times{executor.clock()};
+  ReadBarriers reads{{scheduler, raft, *data->env.metrics, executor.clock(), kTimeoutNs}};
+  LogAppender appender{{scheduler, log.get(), raft, *data->storage.wal, times, [] { return true; },
                         [this] { results.emplace_back("base"); },
                         [this](const std::string& why) { results.push_back(why); }}};
   LeaderClient leader{{executor, raft, [this](MemberId id) { return id != raft.id(); },
@@ -204,7 +205,7 @@ class ComponentTest : public testing::Test {
   Proposals proposals{{scheduler, raft, health, leader, 100'000, kTimeoutNs, 1000,
                        [this](const plugin::Buffer&) { return denial; }}};
   ApplyQueue queue{{scheduler, log.get(), raft, health, proposals, reads, data->state, data->env.slow_log,
-                    *data->env.metrics, [this] { return has_long_reads; }},
+                    times, *data->env.metrics, [this] { return has_long_reads; }},
                    {[](std::span<const mvcc::Event>) {}, [] {}, [](const raft::Entry&) {}, [] {},
                     [](const std::string& why) { ADD_FAILURE() << why; }}};
 };

@@ -17,6 +17,7 @@ namespace quorate::server {
 
 struct Replication {
   Late<Scheduler> scheduler;           // asks for the pipeline's next pass
+  Late<LogTimes> times;                // remembers when entries were appended, synced and committed
   Late<ReadBarriers> reads;            // makes linearizable reads wait for the commit index
   Late<LogAppender> appender;          // writes entries and votes to the log
   Late<LeaderClient> leader_client;    // calls the leader

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdio>
+#include <vector>
 
 #include "api/messages.h"
 #include "auth/identity.h"
@@ -73,6 +74,18 @@ void measure_branch(const plugin::Buffer& request, bool succeeded, int64_t* coun
   }
 }
 
+constexpr std::string_view kTookTooLong = "apply request took too long";
+
+// As an array of strings, like the field `steps` of etcd's traces.
+LogField steps_field(const telemetry::Steps& steps) {
+  std::vector<std::string> texts;
+  for (size_t i = 0; i < steps.times().size(); ++i) {
+    if (steps.times()[i] != 0)
+      texts.push_back(std::string(telemetry::kStepNames[i].text) + ": " + go_duration(steps.times()[i]));
+  }
+  return {"steps", texts};
+}
+
 }  // namespace
 
 std::string go_duration(uint64_t ns) {
@@ -96,13 +109,14 @@ std::string go_duration(uint64_t ns) {
   return text + (rest.empty() ? "" : "." + rest) + name;
 }
 
-void SlowLog::slow_unary(const api::Method& method, uint64_t took, const plugin::Buffer& request,
-                         const Answer* response, plugin::ByteView remote, std::string_view user) {
+void SlowLog::slow_unary(const TimedCall& call) {
+  const plugin::Buffer& request = call.request;
+  const Answer* const response = call.response;
   int64_t request_count = 0, response_count = 0;
   auto request_size = static_cast<int64_t>(request.size());
   int64_t response_size = response == nullptr ? 0 : static_cast<int64_t>(response->size);
   std::string content;
-  switch (method.id) {
+  switch (call.method.id) {
     case MethodId::kKVRange:
       content = summary<api::RangeRequest>(view(request));
       response_count = look(response, 2, 4).value;
@@ -125,36 +139,53 @@ void SlowLog::slow_unary(const api::Method& method, uint64_t took, const plugin:
       request_count = request_size = response_count = response_size = -1;
   }
   log_warn(&log_, "request stats",
-           {{"start time", time_text(wall_.unix_ns() - took)},
-            {"time spent", go_duration(took)},
-            {"remote", std::string_view(remote.chars(), remote.size)},
-            {"response type", method.path},
+           {{"start time", time_text(wall_.unix_ns() - call.steps.total_ns())},
+            {"time spent", go_duration(call.took_ns)},
+            {"remote", std::string_view(call.remote.chars(), call.remote.size)},
+            {"response type", call.method.path},
             {"request count", request_count},
             {"request size", request_size},
             {"response count", response_count},
             {"response size", response_size},
             {"request content", content},
-            LogField::if_present("user", user)});
+            LogField::if_present("user", call.user),
+            steps_field(call.steps),
+            {"loop busy", go_duration(call.loop_busy_ns)},
+            LogField::if_present("trace-id", call.trace_id)});
 }
 
-void SlowLog::slow_read(const api::Method& method, uint64_t took, const plugin::Buffer& request,
-                        const Answer* response, std::string_view user) {
+void SlowLog::slow_read(const TimedCall& call) {
+  const plugin::Buffer& request = call.request;
+  const Answer* const response = call.response;
   auto size = [&] { return " size:" + std::to_string(response->size); };
-  if (method.id == MethodId::kKVRange) {
+  if (call.method.id == MethodId::kKVRange) {
     const int64_t count = look(response, 2, 4).count + (response == nullptr ? 0 : response->records);
-    took_too_long(took, "read-only range ", summary<api::RangeRequest>(view(request)),
-                  response == nullptr ? "" : "range_response_count:" + std::to_string(count) + size(), "",
-                  user);
-  } else if (method.id == MethodId::kKVTxn) {
+    read_took_too_long(call, "read-only range ", summary<api::RangeRequest>(view(request)),
+                       response == nullptr ? "" : "range_response_count:" + std::to_string(count) + size());
+  } else if (call.method.id == MethodId::kKVTxn) {
     // A request that failed may have been refused for the memory that its decoding takes.
     constexpr size_t kMaxDecodedIfFailed = 256u << 10;
     wire::Arena arena(response == nullptr ? kMaxDecodedIfFailed : wire::Arena::kDefaultLimit);
     api::TxnRequest txn;
     if (wire::decode(&txn, view(request), arena) != wire::DecodeError::kNone || !is_read_only(txn)) return;
     const size_t count = look(response, 3, 2).value != 0 ? txn.success.size() : txn.failure.size();
-    took_too_long(took, "read-only txn ", wire::to_text(txn, {.sizes_only = true}),
-                  response == nullptr ? "" : "responses:" + std::to_string(count) + size(), "", user);
+    read_took_too_long(call, "read-only txn ", wire::to_text(txn, {.sizes_only = true}),
+                       response == nullptr ? "" : "responses:" + std::to_string(count) + size());
   }
+}
+
+void SlowLog::read_took_too_long(const TimedCall& call, std::string_view prefix, std::string_view request,
+                                 std::string_view response) {
+  log_warn(&log_, kTookTooLong,
+           {{"took", go_duration(call.took_ns)},
+            {"expected-duration", go_duration(apply_ns_)},
+            {"prefix", prefix},
+            {"request", request},
+            {"response", response},
+            LogField::if_present("user", call.user),
+            steps_field(call.steps),
+            {"loop busy", go_duration(call.loop_busy_ns)},
+            LogField::if_present("trace-id", call.trace_id)});
 }
 
 void SlowLog::slow_apply(uint64_t took, const plugin::Buffer& entry,
@@ -177,19 +208,14 @@ void SlowLog::slow_apply(uint64_t took, const plugin::Buffer& entry,
       if (kind == decoded->kind) request += ":{" + summarize(decoded->request) + "}";
     }
   }
-  took_too_long(took, "", request, "", error ? error->text : "", identity.principal.name);
-}
-
-void SlowLog::took_too_long(uint64_t took, std::string_view prefix, std::string_view request,
-                            std::string_view response, std::string_view error, std::string_view user) {
-  log_warn(&log_, "apply request took too long",
+  log_warn(&log_, kTookTooLong,
            {{"took", go_duration(took)},
             {"expected-duration", go_duration(apply_ns_)},
-            {"prefix", prefix},
+            {"prefix", ""},
             {"request", request},
-            {"response", response},
-            LogField::if_present("error", error),
-            LogField::if_present("user", user)});
+            {"response", ""},
+            LogField::if_present("error", error ? error->text : ""),
+            LogField::if_present("user", identity.principal.name)});
 }
 
 }  // namespace quorate::server

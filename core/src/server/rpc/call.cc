@@ -7,6 +7,7 @@
 #include "server/rpc/audit.h"
 #include "server/rpc/pieces.h"
 #include "server/rpc/service_context.h"
+#include "telemetry/tracing/span.h"
 
 namespace quorate::server {
 namespace {
@@ -151,11 +152,31 @@ void Call::on_end(const plugin::End& how) noexcept {
   connection_ = nullptr;
 }
 
+UnaryCall::UnaryCall(const NewCall& call) : Call(call) {
+  if (call.context.timing().is_tracing() && call.caller.origin == Caller::Origin::kClient)
+    span_ = call.context.timing().sample(call.info);
+}
+
+UnaryCall::~UnaryCall() = default;
+
+uint64_t UnaryCall::stopwatch_ns() { return context().slow_log().now_ns(); }
+
+Step UnaryCall::first_step() const {
+  const api::Work work = method().work;
+  return work == api::Work::kRead || work == api::Work::kReplicated ? Step::kAdmission : Step::kOther;
+}
+
+void UnaryCall::end_read_wait(uint64_t confirmed_ns) {
+  if (steps_.current() == Step::kRaft) return steps_.end_read_wait(confirmed_ns, stopwatch_ns());
+  enter(Step::kStore);
+}
+
 void UnaryCall::on_message(plugin::Buffer message) noexcept {
   if (dispatched_ || ended()) return;
   dispatched_ = true;
   count_received(message);
-  began_ns_ = context().now_ns();
+  steps_.begin(first_step(), context().now_ns());
+  loop_idle_ns_ = context().timing().loop_idle_ns();
   message_ = std::move(message);
   classify(method_id(), {message_.chars(), message_.size()}, &usage_);
   limit_time();
@@ -167,6 +188,7 @@ void UnaryCall::on_outcome(Outcome& outcome) {
   quota_hold_.release();
   if (awaits_audit()) audit_outcome(*this, outcome);  // also if the client has hung up
   if (ended()) return;
+  if (outcome.times.committed_ns != 0) steps_.end_write_wait(outcome.times);
   if (outcome.error && outcome.revision == 0) ++context().metrics().failed_proposals;  // it was not applied
   if (outcome.error) {
     context().authorizer().on_failed(*this, message_, *outcome.error);
@@ -190,6 +212,13 @@ void UnaryCall::reply(plugin::Buffer message) {
   const Answer answer{message, message.size()};
   response_ = &answer;
   finish_ok();
+}
+
+void UnaryCall::send_piece(plugin::LongMessage& message, const plugin::Buffer& piece) {
+  if (ended()) return;
+  piece_bytes_ += piece.size();
+  context().load().add(*this, usage_.key, {.bytes = piece.size()});
+  message.piece({&piece, 1});
 }
 
 void UnaryCall::finish_slowly(const plugin::Buffer& outline, uint64_t size, int64_t records) {
@@ -218,6 +247,7 @@ void UnaryCall::pass_on(const plugin::Buffer& shared, uint64_t sent) {
   if (!flow().keep_request([this, shared, sent] { pass_on(shared, sent); })) return;
   while (!ended() && sent < shared.size()) {
     if (flow().has_much_queued()) {
+      enter(Step::kSend);
       // Called by the transport, from within its own calls: it goes on in a turn of its own.
       return answer_slowly([this, shared, sent] {
         context().runtime().executor->post(
@@ -249,12 +279,12 @@ void UnaryCall::ended_now(const api::RpcError& result) {
   if (!answer_) quota_hold_.release();
   if (awaits_audit() && !answer_) audit_unproposed(*this, result);
   if (answer_) ++context().metrics().failed_proposals;  // timed out or cancelled
-  const std::string_view user = user_of(caller());
-  // A limit's delay is no slowness of the member.
-  const uint64_t took = context().slow_log().unary(method(), began_ns_ + usage_.delayed_ns, message_,
-                                                   response, remote_address(), user);
+  steps_.end(stopwatch_ns());
+  const uint64_t took =
+      context().timing().on_end({*this, steps_, loop_idle_ns_, span_.get(), response, result});
   // A lock waits for other clients, and not for the member.
-  context().load().on_request_end(*this, usage_, method().work == api::Work::kComposite ? 0 : took);
+  context().load().on_request_end(*this, usage_, method().work == api::Work::kComposite ? 0 : took,
+                                  piece_bytes_);
   if (metrics() != nullptr) metrics()->on_unary(method(), response != nullptr, took);
 }
 

@@ -20,15 +20,18 @@
 #include "server/rpc/call_usage.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/quota_hold.h"
+#include "telemetry/steps.h"
 
 namespace quorate::telemetry {
 struct RpcMetrics;
-}
+struct SpanIds;
+}  // namespace quorate::telemetry
 
 namespace quorate::server {
 
 class ServiceContext;
 class StreamCall;
+using telemetry::Step;
 
 using AutoUnlink = boost::intrusive::link_mode<boost::intrusive::auto_unlink>;
 using DeadlineHook = boost::intrusive::set_base_hook<AutoUnlink, boost::intrusive::tag<struct DeadlineTag>,
@@ -104,6 +107,9 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   Stage stage() const { return stage_; }
   void set_stage(Stage stage) { stage_ = stage; }
 
+  // From now on a unary call's time counts for this step. Returns the previous one. Streams have no steps.
+  virtual Step enter(Step next) { return next; }
+
   // It is being answered bit by bit, from the store as it is.
   virtual bool answers_slowly() const { return false; }
   // Null unless it is a StreamCall.
@@ -166,9 +172,21 @@ struct Outcome;
 // A unary call: dispatches its one message.
 class UnaryCall final : public Call {
  public:
-  using Call::Call;
+  explicit UnaryCall(const NewCall& call);
+  ~UnaryCall() override;
   void on_message(plugin::Buffer message) noexcept override;
   void on_half_close() noexcept override;
+
+  Step enter(Step next) override {
+    const Step previous = steps_.current();
+    if (next != previous) steps_.enter(next, stopwatch_ns());
+    return previous;
+  }
+  // The step in which its handler begins.
+  Step first_step() const;
+  // A read may go on, in the step kStore. `confirmed_ns` is that of ProxyableResult.
+  void end_read_wait(uint64_t confirmed_ns);
+
   // Whether the caller's limits allow a response of that size now. If not, a read ends with an error, and for
   // a write `again` runs when they do; without `again` a write is admitted. reply() asks by itself.
   bool admit_response(uint64_t bytes, UniqueFunction<void()> again = {});
@@ -181,6 +199,8 @@ class UnaryCall final : public Call {
   // called when the client has read enough of what is queued, until the call ends.
   void answer_slowly(UniqueFunction<void()> more);
   bool answers_slowly() const override { return more_ && stage() != Stage::kProxied; }
+  // Passes on the next bytes of `message`, which is long_message(), and counts them for `quoratectl top`.
+  void send_piece(plugin::LongMessage& message, const plugin::Buffer& piece);
   // All of it has left, `size` bytes: `records`, and what `outline` holds.
   void finish_slowly(const plugin::Buffer& outline, uint64_t size, int64_t records);
   // The answer takes as long as it takes: only the client's own patience limits it from here on. `work` is
@@ -206,6 +226,7 @@ class UnaryCall final : public Call {
   void on_sent(uint64_t bytes) override { usage_.response_bytes += bytes; }
   void ended_now(const api::RpcError& result) override;
   uint64_t request_size() const override { return message_.size(); }
+  uint64_t stopwatch_ns();
   void pass_on(const plugin::Buffer& shared, uint64_t sent);
 
   plugin::Buffer message_;
@@ -215,7 +236,10 @@ class UnaryCall final : public Call {
   std::shared_ptr<void> work_;
   CallUsage usage_;
   QuotaHold quota_hold_;
-  uint64_t began_ns_ = 0;
+  telemetry::Steps steps_;
+  uint64_t loop_idle_ns_ = 0;                 // when its request arrived
+  uint64_t piece_bytes_ = 0;                  // given to send_piece()
+  std::unique_ptr<telemetry::SpanIds> span_;  // null: it is not sampled
   bool dispatched_ = false;
 };
 

@@ -48,8 +48,8 @@ CallFlow::State& CallFlow::state() { return extras_.get_or_create().flow; }
 
 flow::Account* CallFlow::account() const { return flow::account_of(call_.connection()); }
 
-// The caller puts the waiter into a queue.
-flow::Waiter& CallFlow::begin_wait(flow::WaitReason reason, flow::Demand demand, WaitLimit limit,
+// The caller puts the waiter into a queue. The wait counts as `step`.
+flow::Waiter& CallFlow::begin_wait(Step step, flow::WaitReason reason, flow::Demand demand, WaitLimit limit,
                                    UniqueFunction<void(flow::Reservation)> then) {
   QUORATE_ASSERT(!call_.ended(), "nothing would cancel the wait");
   State& waits = state();
@@ -57,11 +57,13 @@ flow::Waiter& CallFlow::begin_wait(flow::WaitReason reason, flow::Demand demand,
   if (limit.error && waits.limit_ns_ == 0) waits.limit_ns_ = call_.context().now_ns() + kMaxWaitNs;
   const uint64_t deadline_ns = limit.error ? waits.limit_ns_ : 0;
   auto done = [call = plugin::Ref<Call>::share(&call_), &waits, demand, limit = std::move(limit),
+               interrupted = call_.enter(step),
                then = std::move(then)](std::optional<flow::Reservation> result) mutable {
     QUORATE_ASSERT(!call->ended(), "the end of a call cancels its waits");
     waits.wait_.reset();
     waits.request_wait_.reset();
     if (!result) return call->finish(limit.error.value_or(response_does_not_fit(demand.required())));
+    call->enter(interrupted);
     then(std::move(*result));
   };
   waits.wait_ = std::make_unique<State::Wait>(call_.context(), reason, demand, deadline_ns, std::move(done));
@@ -93,7 +95,8 @@ void CallFlow::wait_to_send(flow::Demand demand, WaitLimit limit, UniqueFunction
     then(flow::Grant(std::move(bytes)));
   };
   memory->push_response(
-      begin_wait(memory->reason_to_wait(demand), demand, std::move(limit), std::move(granted)), place);
+      begin_wait(Step::kSend, memory->reason_to_wait(demand), demand, std::move(limit), std::move(granted)),
+      place);
 }
 
 uint64_t CallFlow::bytes_to_wait_for(uint64_t min_bytes) const {
@@ -131,7 +134,8 @@ void CallFlow::wait_for_plan(uint64_t bytes, WaitLimit limit, Task then) {
     waits.plan_ = std::move(plan);
     then();
   };
-  memory->push_plan(begin_wait(flow::WaitReason::kUnread, {bytes}, std::move(limit), std::move(granted)));
+  memory->push_plan(
+      begin_wait(Step::kSend, flow::WaitReason::kUnread, {bytes}, std::move(limit), std::move(granted)));
 }
 
 void CallFlow::charge(uint64_t bytes) {
@@ -144,7 +148,11 @@ void CallFlow::charge(uint64_t bytes) {
 bool CallFlow::keep_request(Task then) {
   if (call_.ended() || try_keep_request()) return true;
   call_.forget_limit();
-  wait_to_keep_request(std::move(then));
+  wait_to_keep_request(
+      [&call = call_, interrupted = call_.enter(Step::kSend), then = std::move(then)]() mutable {
+        call.enter(interrupted);
+        if (then) then();
+      });
   return false;
 }
 
@@ -182,7 +190,7 @@ void CallFlow::on_request_kept(flow::Reservation memory) {
 void CallFlow::retry(flow::RetryQueue& queue, flow::WaitReason reason, api::RpcError otherwise, Task again) {
   if (call_.ended()) return;
   auto woken = [again = std::move(again)](flow::Reservation) mutable { again(); };
-  queue.push(begin_wait(reason, {}, {std::move(otherwise)}, std::move(woken)));
+  queue.push(begin_wait(Step::kAdmission, reason, {}, {std::move(otherwise)}, std::move(woken)));
 }
 
 }  // namespace quorate::server

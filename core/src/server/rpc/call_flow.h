@@ -21,6 +21,7 @@
 #include "flow/wait_stats.h"
 #include "quorate/base/function.h"
 #include "server/rpc/caller.h"
+#include "telemetry/steps.h"
 
 namespace quorate::flow {
 class Account;
@@ -96,8 +97,8 @@ class CallFlow {
  private:
   State& state();
   flow::Account* account() const;
-  flow::Waiter& begin_wait(flow::WaitReason reason, flow::Demand demand, WaitLimit limit,
-                           UniqueFunction<void(flow::Reservation)> then);
+  flow::Waiter& begin_wait(telemetry::Step step, flow::WaitReason reason, flow::Demand demand,
+                           WaitLimit limit, UniqueFunction<void(flow::Reservation)> then);
   bool try_keep_request();
   void wait_to_keep_request(Task then);
   void on_request_kept(flow::Reservation memory);

@@ -35,17 +35,21 @@ bool CallRouter::is_sealed_against(Need need) const {
 
 void CallRouter::follow(Route route, plugin::Ref<UnaryCall> call, Need need, Work here) {
   if (route == Route::kSource) {
+    call->enter(Step::kProxy);
     return upstream_->forward(call, [this, call, need, here = std::move(here)]() mutable {
+      call->enter(Step::kAdmission);
       serve(std::move(call), need, std::move(here));
     });
   }
   if (route == Route::kLeader) return relay(std::move(call));
   if (route != Route::kRefused && need != Need::kSerializableRead) parts_.on_linearizable_read(*call);
+  call->enter(route == Route::kAfterSourceBarrier ? Step::kProxy : Step::kRaft);
   wait(route,
        [this, need, call = std::move(call), here = std::move(here)](const ProxyableResult& result) mutable {
          if (call->ended()) return;
          if (result.is_for_leader) return relay(std::move(call));
          if (result.error) return call->finish(*result.error);
+         call->end_read_wait(result.confirmed_ns);
          if (is_sealed_against(need)) return call->finish(cluster_is_sealed());
          parts_.authorizer.check_after_wait(*call, call->message(),
                                             [call, here = std::move(here)](const MaybeError& denial) mutable {
@@ -76,6 +80,7 @@ void CallRouter::wait(Route route, ProxyableDone done) {
 
 void CallRouter::on_leader(plugin::Ref<UnaryCall> call, uint64_t timeout_ns, Work work) {
   serve(std::move(call), Need::kOtherRead, [this, timeout_ns, work = std::move(work)](UnaryCall& c) mutable {
+    c.enter(Step::kOther);
     c.take_long({});
     c.release_slot();
     if (parts_.raft->is_leader()) return work(c);

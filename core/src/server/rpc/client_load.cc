@@ -125,6 +125,7 @@ void ClientLoad::attempt(std::unique_ptr<Waiting> waiting) {
   if (is_allowed) ++delayed_;
   const uint64_t delay = is_allowed ? verdict.wait_ns : std::min(max_wait, kRetryNs);
   usage.delayed_ns += delay;
+  waiting->call->enter(Step::kLimit);
   env_.runtime.executor->at(now + delay, [this, is_allowed, waiting = std::move(waiting)]() mutable {
     if (waiting->call->ended()) return;
     is_allowed ? waiting->done(std::nullopt) : attempt(std::move(waiting));
@@ -168,11 +169,15 @@ void ClientLoad::hold_response(plugin::Ref<Call> call, CallUsage* usage, uint64_
   }
   if (!std::exchange(usage->is_response_limited, true)) ++delayed_;
   usage->delayed_ns += kRetryNs;
-  env_.runtime.executor->at(env_.now_ns() + kRetryNs, [this, call = std::move(call), usage, bytes,
-                                                       again = std::move(again)]() mutable {
-    if (call->ended()) return;
-    may_respond(*call, usage, bytes) ? again() : hold_response(call, usage, bytes, std::move(again));
-  });
+  call->enter(Step::kLimit);
+  env_.runtime.executor->at(env_.now_ns() + kRetryNs,
+                            [this, call = std::move(call), usage, bytes, again = std::move(again)]() mutable {
+                              if (call->ended()) return;
+                              if (!may_respond(*call, usage, bytes))
+                                return hold_response(call, usage, bytes, std::move(again));
+                              call->enter(Step::kStore);
+                              again();
+                            });
 }
 
 bool ClientLoad::may_replay(const Call& call, uint64_t bytes) {
@@ -223,20 +228,22 @@ void ClientLoad::log_excess(const load::Client& client, const load::Verdict& ver
 
 // ---- Counting
 
-void ClientLoad::on_request_end(const Call& call, const CallUsage& usage, uint64_t took_ns) {
+void ClientLoad::on_request_end(const Call& call, const CallUsage& usage, uint64_t took_ns,
+                                uint64_t counted_bytes) {
   using Kind = CallUsage::Kind;
   if (!is_own_client(call)) return;
   const uint64_t now = env_.now_ns();
   const bool has_response = usage.response_bytes != 0;
-  meter_.add(now, caller_name(call), usage.key,
-             {.calls = 1,
-              .reads = usage.kind == Kind::kRead || usage.kind == Kind::kList ? 1u : 0u,
-              .writes = usage.kind == Kind::kWrite ? 1u : 0u,
-              .bytes = usage.request_bytes + usage.response_bytes,
-              .scanned_keys = usage.scanned_keys,
-              .lease_grants = has_response && call.method_id() == api::MethodId::kLeaseGrant ? 1u : 0u,
-              .time_ns = took_ns + usage.delayed_ns,
-              .limited = usage.is_limited ? 1u : 0u});
+  meter_.add(
+      now, caller_name(call), usage.key,
+      {.calls = 1,
+       .reads = usage.kind == Kind::kRead || usage.kind == Kind::kList ? 1u : 0u,
+       .writes = usage.kind == Kind::kWrite ? 1u : 0u,
+       .bytes = usage.request_bytes + usage.response_bytes - std::min(counted_bytes, usage.response_bytes),
+       .scanned_keys = usage.scanned_keys,
+       .lease_grants = has_response && call.method_id() == api::MethodId::kLeaseGrant ? 1u : 0u,
+       .time_ns = took_ns + usage.delayed_ns,
+       .limited = usage.is_limited ? 1u : 0u});
   if (has_limits() && usage.kind != Kind::kUnlimited)
     limiter_.settle(now, client_of(call), usage.demand(), usage.estimates, usage.response_bytes);
 }

@@ -76,8 +76,9 @@ class ClientLoad {
 
   // ---- Counting
   // A request has got its response, or has failed. `took_ns`: without a limit's delay; 0 for a stream.
-  void on_request_end(const Call& call, const CallUsage& usage, uint64_t took_ns);
-  // Of an open stream.
+  // `counted_bytes` of the response have been given to add() as they left.
+  void on_request_end(const Call& call, const CallUsage& usage, uint64_t took_ns, uint64_t counted_bytes = 0);
+  // Of an open stream, or of a long response.
   void add(const Call& call, std::string_view key, const load::Counts& counts);
   // `owner` is what this returned for the call's other open watches, or null if it has none.
   WatchOwner open_watch(const Call& call, std::string_view key, WatchOwner owner);

@@ -141,6 +141,7 @@ void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
   call->set_auth_generation(parts_.state.auth.generation());
   const Handler handler = handlers_.unary(call->method_id());
   if (!context_.authorizer().applies_to(*call)) return serve(std::move(call), handler);
+  call->enter(Step::kAuth);
   context_.authorizer().authorize(
       call, call->message(), [this, call, handler](const ProxyableResult& decided) {
         if (!decided.error) return serve(call, handler);
@@ -154,9 +155,11 @@ void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
 }
 
 void Dispatcher::serve(plugin::Ref<UnaryCall> call, Handler handler) {
+  call->enter(call->first_step());
   if (!context_.load().has_limits()) return handler(context_, std::move(call));
   within_limits(call, call->message(), &call->usage(),
                 [this, call, handler](const Authorizer::Denial& denial) {
+                  call->enter(call->first_step());
                   denial ? call->finish(*denial) : handler(context_, call);
                 });
 }

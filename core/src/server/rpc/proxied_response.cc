@@ -97,6 +97,7 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
     uint64_t bytes = std::clamp(2 * received_, 2 * kPartBytes, ProxiedResponses::kMaxPartBytes);
     if (call_.long_message() != nullptr) {
       waits_for_client_ = call_.flow().has_much_queued();
+      call_.enter(waits_for_client_ ? Step::kSend : Step::kProxy);
       if (waits_for_client_) return;
       if (!call_.flow().may_send({bytes}, grant)) bytes = std::max(kPartBytes, grant.bytes());
       if (!call_.flow().may_send({bytes}, grant))
@@ -119,7 +120,7 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
     if (received_ == 0) call_.context().router().on_proxied_response(call_.method_id(), part);
     received_ += part.size();
     plugin::LongMessage* const message = call_.long_message();
-    message != nullptr ? message->piece({&part, 1}) : whole_.append({part.chars(), part.size()});
+    message != nullptr ? call_.send_piece(*message, part) : whole_.append({part.chars(), part.size()});
     if (received_ < handle_.bytes) return request_part({});
     message != nullptr ? call_.finish_slowly({}, received_, 0) : call_.reply(whole_.take());
   }

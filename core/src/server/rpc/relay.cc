@@ -117,6 +117,7 @@ void relay(plugin::Ref<UnaryCall> call, uint64_t timeout_ns) {
   Requests& requests = call->context().requests();
   const MemberId leader = call->context().admin().leader();
   call->set_stage(Call::Stage::kProxied);
+  call->enter(Step::kProxy);
   requests.call_leader(
       peer::kCallMethod, request, timeout_ns != 0 ? timeout_ns : requests.timeout_ns(),
       [call = std::move(call), leader](const api::RpcError& error, const plugin::Buffer& answer) {
@@ -139,6 +140,7 @@ void request_decision(Call& call, bool with_identity, const plugin::Buffer& requ
                       UniqueFunction<void(std::optional<Decision>)> done) {
   Caller caller = call.caller();
   if (!with_identity) caller.identity = nullptr;
+  call.enter(Step::kProxy);
   ServiceContext& context = call.context();
   context.requests().call_leader(
       peer::kAuthorizeMethod, encode(call, caller, request), context.options().election_ms * 1'000'000,

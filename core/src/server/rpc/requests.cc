@@ -58,6 +58,7 @@ void Requests::propose_here(EntryKind kind, plugin::Buffer request, plugin::Ref<
           propose(kind, std::move(request), std::move(call), std::move(respond));
         });
   }
+  call->enter(Step::kRaft);
   call->await_outcome(std::move(respond));
   const auto& identity = call->caller().identity;
   OnApplied applied;
@@ -91,8 +92,9 @@ void Requests::when_applied(Index index, Task task) {
 
 bool Requests::must_refuse_streams() const { return replication_.member_health->must_refuse_streams(); }
 
-void Requests::ask_leader(const Call& call, AskCall ask, bool repeatable,
+void Requests::ask_leader(Call& call, AskCall ask, bool repeatable,
                           UniqueFunction<void(const LeaderAnswer&)> done) {
+  call.enter(Step::kProxy);
   ask.caller = encode_caller(call.caller(), call.remote());
   replication_.leader_client->ask(std::move(ask), env_.now_ns() + timeout_ns(), repeatable, std::move(done));
 }

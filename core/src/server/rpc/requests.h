@@ -37,8 +37,7 @@ class Requests {
   void when_applied(Index index, Task task);
 
   // Asks the leader on behalf of the call's caller, within the request timeout. See LeaderClient::ask.
-  void ask_leader(const Call& call, AskCall ask, bool repeatable,
-                  UniqueFunction<void(const LeaderAnswer&)> done);
+  void ask_leader(Call& call, AskCall ask, bool repeatable, UniqueFunction<void(const LeaderAnswer&)> done);
   // For relay.h.
   void call_leader(std::string_view method, plugin::Buffer request, uint64_t timeout_ns,
                    UniqueFunction<void(const api::RpcError&, plugin::Buffer)> done);

@@ -5,11 +5,12 @@ namespace quorate::server {
 RpcServer::RpcServer(MemberEnv& env, const MemberStatus& status, ReplicatedState& state, RaftStorage& storage,
                      Replication& replication, Late<watch::Hub>& hub, Standby& standby, HandlerTable handlers)
     : scope_(env.runtime.executor),
-      context_(
-          {scope_, metrics_source_, header_, calls_, limits_, storage_quota_, load_, quotas_, local_reads_,
-           authorizer_, router_, requests_, writes_, admin_, dispatcher_, lock_cleaner_, recheck_},
-          {env, state, storage.raft, storage.ids, hub, standby}),
+      context_({scope_, metrics_source_, header_, calls_, timing_, limits_, storage_quota_, load_, quotas_,
+                local_reads_, authorizer_, router_, requests_, writes_, admin_, dispatcher_, lock_cleaner_,
+                recheck_},
+               {env, state, storage.raft, storage.ids, hub, standby}),
       calls_(*env.runtime.executor),
+      timing_(env),
       limits_(env),
       storage_quota_({env, state, storage.wal, replication.proposals}),
       load_(env, state, hub),

@@ -32,6 +32,7 @@ class RpcServer {
   ServiceContext::MetricsSource metrics_source_;
   HeaderWriter header_;
   CallRegistry calls_;
+  CallTiming timing_;
   Limits limits_;
   StorageQuota storage_quota_;
   ClientLoad load_;

@@ -19,6 +19,7 @@
 #include "server/rpc/authorizer.h"
 #include "server/rpc/call_registry.h"
 #include "server/rpc/call_router.h"
+#include "server/rpc/call_timing.h"
 #include "server/rpc/client_load.h"
 #include "server/rpc/dispatcher.h"
 #include "server/rpc/limits.h"
@@ -47,6 +48,7 @@ class ServiceContext {
     MetricsSource& metrics_source;
     const HeaderWriter& header;
     CallRegistry& calls;
+    CallTiming& timing;
     Limits& limits;
     StorageQuota& storage_quota;
     ClientLoad& load;
@@ -87,6 +89,7 @@ class ServiceContext {
   Admin& admin() { return rpc_.admin; }
   Authorizer& authorizer() { return rpc_.authorizer; }
   CallRegistry& calls() { return rpc_.calls; }
+  CallTiming& timing() { return rpc_.timing; }
   Dispatcher& dispatcher() { return rpc_.dispatcher; }
   LockCleaner& lock_cleaner() { return rpc_.lock_cleaner; }
   StreamRecheck& recheck() { return rpc_.recheck; }

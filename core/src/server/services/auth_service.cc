@@ -112,6 +112,7 @@ void hash_and_propose(ServiceContext& context, const Ref<UnaryCall>& call, Chang
                          "no_password if root has a certificate"});
   if (context.auth_backend() == nullptr)
     return call->finish(api::unimplemented("this node cannot hash passwords"));
+  call->enter(Step::kAuth);
   // The name and the password lie in the call's message.
   with_permit(
       *context.limits().password_hashes, call,
@@ -145,6 +146,7 @@ class Login : public std::enable_shared_from_this<Login> {
 
   // The state is current, unless the login is local.
   void start() {
+    call_->enter(Step::kAuth);
     if (!context_.auth().enabled()) return call_->finish(api::rpc_error(Error::kAuthNotEnabled));
     if (is_limited()) return;
     AuthBackend* backend = context_.auth_backend();

@@ -70,6 +70,7 @@ void usage(ServiceContext& context, Ref<UnaryCall> call) {
   if (request.depth != 0) query.depth = request.depth;
   if (request.limit != 0) query.limit = request.limit;
 
+  call->enter(Step::kStore);
   call->answer_slowly([] {});  // so that it ends if a snapshot replaces the store
   auto wanted = [call] { return !call->ended(); };
   auto respond = [&context, prefix = query.prefix, call = std::move(call)](const mvcc::Usage& found) {

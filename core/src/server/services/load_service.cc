@@ -1,4 +1,5 @@
-// Inspect.Load: the heaviest callers and prefixes, summed over all members.
+// Inspect.Load: the heaviest callers and prefixes, summed over all members, or their slow requests.
+#include <deque>
 #include <memory>
 #include <vector>
 
@@ -61,11 +62,7 @@ plugin::Buffer encode_report(const load::Report& report, api::LoadResponse respo
   return wire::encode_to_buffer(response);
 }
 
-std::optional<load::Report> decode_report(const plugin::Buffer& message) {
-  wire::Arena arena(kMaxDecoded);
-  api::LoadResponse response;
-  if (wire::decode(&response, {message.chars(), message.size()}, arena) != wire::DecodeError::kNone)
-    return std::nullopt;
+load::Report report_of(const api::LoadResponse& response) {
   const auto entries_of = [](const wire::Repeated<api::LoadEntry>& messages) {
     std::vector<load::Entry> entries;
     for (const api::LoadEntry& m : messages) {
@@ -79,10 +76,34 @@ std::optional<load::Report> decode_report(const plugin::Buffer& message) {
   return report;
 }
 
-load::Report own_report(ServiceContext& context, const api::LoadRequest& request) {
+plugin::Buffer encode_slow_requests(ServiceContext& context) {
+  wire::Arena arena;
+  api::LoadResponse response{.slow = true};
+  context.timing().for_each_slow([&](const SlowRequest& slow) {
+    api::SlowRequest message{.age_ns = context.now_ns() - slow.ended_ns,
+                             .method = slow.method->path,
+                             .caller = slow.caller,
+                             .is_address = slow.is_address,
+                             .key = slow.key,
+                             .error = slow.error,
+                             .time_ns = slow.steps.total_ns(),
+                             .loop_busy_ns = slow.loop_busy_ns,
+                             .trace_id = slow.trace_id};
+    for (size_t i = 0; i < telemetry::kStepNames.size(); ++i) {
+      if (const uint64_t time_ns = slow.steps.times()[i]; time_ns != 0)
+        message.steps.push_back(arena, api::RequestStep{telemetry::kStepNames[i].text, time_ns});
+    }
+    response.slow_requests.push_back(arena, message);
+  });
+  return wire::encode_to_buffer(response);
+}
+
+// This member's part of the response.
+plugin::Buffer own_report(ServiceContext& context, const api::LoadRequest& request) {
+  if (request.slow) return encode_slow_requests(context);
   load::Report report = context.load().report(order_of(request), request.totals);
   report.keep_heaviest(order_of(request), kMaxLoadEntries);
-  return report;
+  return encode_report(report, {});
 }
 
 // Collects the members' reports, and responds when the last one has come or failed.
@@ -91,18 +112,32 @@ class LoadSurvey {
   LoadSurvey(plugin::Ref<UnaryCall> call, const api::LoadRequest& request, size_t members)
       : call_(std::move(call)), request_(request), missing_(members) {}
 
-  void add(load::Report report) {
-    reports_.push_back(std::move(report));
-    count_down();
-  }
   void add(uint64_t id, const std::string& name, const api::RpcError& error, const plugin::Buffer& response) {
-    if (auto report = error.ok() ? decode_report(response) : std::nullopt) return add(std::move(*report));
-    const std::string_view cause = error.ok() ? std::string_view("its response is malformed") : error.text;
-    gaps_.push_back(arena_, api::LoadGap{id, arena_.copy(name), arena_.copy(cause)});
+    const std::string_view cause = error.ok() ? take(id, name, response) : std::string_view(error.text);
+    if (!error.ok() || !cause.empty())
+      gaps_.push_back(arena_, api::LoadGap{id, arena_.copy(name), arena_.copy(cause)});
     count_down();
   }
 
  private:
+  // Returns why the response cannot be used, or nothing.
+  std::string_view take(uint64_t id, const std::string& name, const plugin::Buffer& message) {
+    wire::Arena& arena = decoded_.emplace_back(kMaxDecoded);
+    const plugin::Buffer& bytes = messages_.emplace_back(message);
+    api::LoadResponse response;
+    if (wire::decode(&response, {bytes.chars(), bytes.size()}, arena) != wire::DecodeError::kNone)
+      return "its response is malformed";
+    if (request_.slow && !response.slow) return "its release is too old to list them";
+    reports_.push_back(report_of(response));
+    const std::string_view member_name = arena_.copy(name);
+    for (api::SlowRequest request : response.slow_requests) {
+      request.member_ID = id;
+      request.member_name = member_name;
+      slow_requests_.push_back(arena_, request);
+    }
+    return {};
+  }
+
   void count_down() {
     if (--missing_ != 0 || call_->ended()) return;
     load::Report sum = load::merge(reports_, order_of(request_));
@@ -111,7 +146,9 @@ class LoadSurvey {
     const api::ResponseHeader header = context.make_header(context.store().revision());
     call_->reply(encode_report(sum, {.header = &header,
                                      .window_seconds = request_.totals ? 0 : load::Meter::kWindowSeconds,
-                                     .missing = gaps_}));
+                                     .missing = gaps_,
+                                     .slow = request_.slow,
+                                     .slow_requests = slow_requests_}));
   }
 
   const plugin::Ref<UnaryCall> call_;
@@ -120,6 +157,9 @@ class LoadSurvey {
   std::vector<load::Report> reports_;
   wire::Arena arena_;
   wire::Repeated<api::LoadGap> gaps_;
+  wire::Repeated<api::SlowRequest> slow_requests_;  // they point into the next two
+  std::deque<wire::Arena> decoded_;
+  std::deque<plugin::Buffer> messages_;
 };
 
 }  // namespace
@@ -128,7 +168,8 @@ void cluster_load(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   api::LoadRequest request;
   if (const auto error = decode_load_request(call->message(), &request)) return call->finish(*error);
   const Membership& membership = context.membership();
-  const size_t others = membership.members().size() - (membership.find(membership.self) != nullptr ? 1 : 0);
+  const MemberInfo* const self = membership.find(membership.self);
+  const size_t others = membership.members().size() - (self != nullptr ? 1 : 0);
   const auto survey = std::make_shared<LoadSurvey>(std::move(call), request, others + 1);
   for (const auto& [id, member] : membership.members()) {
     if (id == membership.self) continue;
@@ -138,14 +179,15 @@ void cluster_load(ServiceContext& context, plugin::Ref<UnaryCall> call) {
           survey->add(id, name, error, response);
         });
   }
-  survey->add(own_report(context, request));
+  survey->add(membership.self, self != nullptr ? self->name : context.options().name, {},
+              own_report(context, request));
 }
 
 void report_load_to_peer(ServiceContext& context, const plugin::Buffer& message,
                          UniqueFunction<void(const api::RpcError&, plugin::Buffer)> respond) {
   api::LoadRequest request;
   if (const auto error = decode_load_request(message, &request)) return respond(*error, {});
-  respond({}, encode_report(own_report(context, request), {}));
+  respond({}, own_report(context, request));
 }
 
 }  // namespace quorate::server::inspect

@@ -22,6 +22,7 @@
 #include "server/state/membership.h"
 #include "server/state/standby_state.h"
 #include "server/state/txn.h"
+#include "telemetry/steps.h"
 
 namespace quorate::auth {
 class AuthStore;
@@ -46,6 +47,7 @@ struct Outcome {
   int64_t lease_ttl = 0;
   std::vector<Alarms::Alarm> alarms;
   std::shared_ptr<const v2::Response> v2;
+  telemetry::EntryTimes times;  // set by the ApplyQueue, and so all 0 unless the entry was applied
 };
 
 class Applier {

@@ -55,6 +55,7 @@ void ApplyQueue::push(raft::Ready& ready) {
   QUORATE_ASSERT(committed_.empty() || ready.committed.empty() || parts_.scheduler.stop_error() ||
                      committed_.back().index + 1 == ready.committed.front().index,
                  "committed entries come without gaps");
+  parts_.times.on_committed(ready.committed);
   for (raft::Entry& entry : ready.committed) {
     committed_bytes_ += entry.bytes();
     committed_.push_back(std::move(entry));
@@ -143,13 +144,14 @@ void ApplyQueue::apply_next(bool in_slices) {
   QUORATE_ASSERT(committed_.empty() == (committed_bytes_ == 0), "the count of bytes matches the queue");
   if (!committed_.empty()) prefetch(committed_.front());
   std::optional<Waiter> waiter = parts_.proposals.take_waiter(entry);
+  const uint64_t began_ns = parts_.slow_log.now_ns();
   if (in_slices) {
-    sliced_ = std::make_unique<Sliced>(Sliced{entry, std::move(waiter), {}, parts_.slow_log.now_ns()});
+    sliced_ = std::make_unique<Sliced>(Sliced{entry, std::move(waiter), {}, began_ns});
     return apply_slice();
   }
   Outcome outcome;
-  apply_whole(entry, waiter.has_value(), outcome);
-  finish(entry, waiter, outcome);
+  apply_whole(entry, waiter.has_value(), began_ns, outcome);
+  finish(entry, waiter, began_ns, outcome);
 }
 
 void ApplyQueue::apply_slice() {
@@ -163,12 +165,11 @@ void ApplyQueue::apply_slice() {
   if (progress != Applier::Progress::kDone) return;
   const std::unique_ptr<Sliced> done = std::move(sliced_);
   record_metrics(done->entry, done->began_ns, done->outcome);
-  finish(done->entry, done->waiter, done->outcome);
+  finish(done->entry, done->waiter, done->began_ns, done->outcome);
 }
 
-void ApplyQueue::apply_whole(const raft::Entry& entry, bool has_waiter, Outcome& outcome) {
+void ApplyQueue::apply_whole(const raft::Entry& entry, bool has_waiter, uint64_t began_ns, Outcome& outcome) {
   if (entry.type == raft::EntryType::kNormal) {
-    const uint64_t began_ns = parts_.slow_log.now_ns();
     const auto changes = parts_.state.applier().apply(entry.index, entry.term, entry.data, has_waiter,
                                                       parts_.scheduler.now_ns(), &outcome);
     record_metrics(entry, began_ns, outcome);
@@ -185,8 +186,11 @@ void ApplyQueue::apply_whole(const raft::Entry& entry, bool has_waiter, Outcome&
   events_.on_members_changed();
 }
 
-void ApplyQueue::finish(const raft::Entry& entry, std::optional<Waiter>& waiter, Outcome& outcome) {
+void ApplyQueue::finish(const raft::Entry& entry, std::optional<Waiter>& waiter, uint64_t began_ns,
+                        Outcome& outcome) {
   log_change(*parts_.log, entry, outcome, parts_.state.store());
+  outcome.times = parts_.times.take(entry.index);
+  outcome.times.applying_ns = began_ns;
   if (waiter) {
     ++responses_;
     (*waiter)(outcome);

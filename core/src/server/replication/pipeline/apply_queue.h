@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "runtime/scope.h"
+#include "server/replication/pipeline/log_times.h"
 #include "server/replication/pipeline/proposals.h"
 #include "server/replication/pipeline/read_barriers.h"
 #include "server/replication/slow_log.h"
@@ -35,6 +36,7 @@ class ApplyQueue {
     ReadBarriers& reads;
     ReplicatedState& state;
     SlowLog& slow_log;
+    LogTimes& times;
     telemetry::NodeMetrics& metrics;
     std::function<bool()> has_long_reads;  // such as lists, which take a step in each iteration
   };
@@ -93,8 +95,8 @@ class ApplyQueue {
   bool fetch(std::vector<mvcc::KeyVersion> versions);
   void apply_next(bool in_slices);
   void apply_slice();
-  void apply_whole(const raft::Entry& entry, bool has_waiter, Outcome& outcome);
-  void finish(const raft::Entry& entry, std::optional<Waiter>& waiter, Outcome& outcome);
+  void apply_whole(const raft::Entry& entry, bool has_waiter, uint64_t began_ns, Outcome& outcome);
+  void finish(const raft::Entry& entry, std::optional<Waiter>& waiter, uint64_t began_ns, Outcome& outcome);
   void record_metrics(const raft::Entry& entry, uint64_t began_ns, const Outcome& outcome);
 
   const Parts parts_;

@@ -9,6 +9,7 @@ namespace quorate::server {
 
 void LogAppender::append(raft::AppendTask task) {
   QUORATE_ASSERT(unsynced_.empty() || unsynced_.back().id.number < task.id.number, "appends come in order");
+  parts_.times.on_appended(task.entries);
   wal::Batch batch;
   batch.hard_state = task.hard_state;
   batch.entries = std::move(task.entries);
@@ -56,7 +57,8 @@ void LogAppender::write(const Append& append) {
 void LogAppender::on_durable(const raft::AppendId& id, std::optional<Index> base) {
   if (std::exchange(was_full_, false))
     log_info(parts_.log, "the disk of the write-ahead log has space again; writes are served");
-  while (!unsynced_.empty() && unsynced_.front().id.number <= id.number) unsynced_.pop_front();
+  for (; !unsynced_.empty() && unsynced_.front().id.number <= id.number; unsynced_.pop_front())
+    parts_.times.on_durable(unsynced_.front().batch.entries);
   if (pending_base_ && base == pending_base_->index) {
     pending_base_.reset();
     parts_.on_base_durable();

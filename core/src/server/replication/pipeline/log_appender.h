@@ -11,6 +11,7 @@
 #include <string>
 
 #include "raft/raft.h"
+#include "server/replication/pipeline/log_times.h"
 #include "server/replication/scheduler.h"
 #include "wal/wal.h"
 
@@ -23,6 +24,7 @@ class LogAppender {
     plugin::Log* log;
     raft::RaftCore& raft;
     wal::Wal& wal;
+    LogTimes& times;
     std::function<bool()> has_clients;                 // a client has a call open at this member
     std::function<void()> on_base_durable;             // see expect_base()
     std::function<void(const std::string&)> on_fatal;  // the log cannot be trusted any more

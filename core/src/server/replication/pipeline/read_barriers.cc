@@ -8,8 +8,9 @@
 
 namespace quorate::server {
 
-void ReadBarriers::Read::done(const MaybeError& error) {
-  if (auto* proxyable = std::get_if<ProxyableDone>(&callback)) return (*proxyable)({error});
+void ReadBarriers::Read::done(const MaybeError& error, uint64_t confirmed_ns) {
+  if (auto* proxyable = std::get_if<ProxyableDone>(&callback))
+    return (*proxyable)({.error = error, .confirmed_ns = confirmed_ns});
   std::get<Done>(callback)(error);
 }
 
@@ -58,6 +59,7 @@ void ReadBarriers::confirm(Round& round, Index index, Index applied) {
   constexpr uint64_t kSlowNs = 500'000'000;
   QUORATE_ASSERT(!round.reads.empty(), "no read leaves a round before it is confirmed");
   round.index = index;
+  round.confirmed_ns = parts_.stopwatch.monotonic_ns();
   const uint64_t began_ns = round.reads.front().expires_ns - parts_.timeout_ns;
   if (parts_.scheduler.now_ns() - began_ns > kSlowNs) ++parts_.metrics.slow_read_indexes;
   if (index <= applied) return;
@@ -90,7 +92,7 @@ void ReadBarriers::release(Index applied) {
   while (!rounds_.empty() && rounds_.front().index && *rounds_.front().index <= applied) {
     Round round = std::move(rounds_.front());
     rounds_.pop_front();
-    for (Read& read : round.reads) read.done(std::nullopt);
+    for (Read& read : round.reads) read.done(std::nullopt, round.confirmed_ns);
   }
 }
 

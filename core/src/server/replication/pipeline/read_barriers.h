@@ -26,6 +26,7 @@ class ReadBarriers {
     Scheduler& scheduler;
     raft::RaftCore& raft;
     telemetry::NodeMetrics& metrics;
+    Clock& stopwatch;
     uint64_t timeout_ns;  // for a read that finds no leader
   };
   explicit ReadBarriers(const Parts& parts) : parts_(parts) {}
@@ -61,7 +62,7 @@ class ReadBarriers {
  private:
   using Callback = std::variant<Done, ProxyableDone>;
   struct Read {
-    void done(const MaybeError& error);
+    void done(const MaybeError& error, uint64_t confirmed_ns = 0);
 
     Callback callback;
     uint64_t expires_ns;
@@ -71,6 +72,7 @@ class ReadBarriers {
     uint64_t context;
     std::optional<Index> index;  // once the leader has confirmed it
     std::vector<Read> reads;
+    uint64_t confirmed_ns = 0;
   };
   void enqueue(Read read);
   void confirm(Round& round, Index index, Index applied);

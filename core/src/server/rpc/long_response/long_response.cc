@@ -179,6 +179,7 @@ void LongResponse::on_part(const mvcc::Fetched& part) {
 
 void LongResponse::wait_for_client() {
   waits_for_client_ = true;
+  call_->enter(Step::kSend);
   cursors_.set_idle(true);
 }
 
@@ -202,6 +203,7 @@ void LongResponse::on_memory(flow::Grant grant) {
 }
 
 void LongResponse::resume() {
+  call_->enter(Step::kStore);
   cursors_.set_idle(false);
   if (sender_.has_dropped_part()) return read_part();
   if (!sender_.has_kept_part()) return advance();

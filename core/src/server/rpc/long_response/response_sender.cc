@@ -40,8 +40,7 @@ bool ResponseSender::begin(uint64_t size, const flow::Grant& grant) {
 void ResponseSender::send_outline(std::string_view bytes) {
   if (bytes.empty()) return;
   if (is_whole_) return whole_.append(bytes);
-  const plugin::Buffer piece = plugin::Buffer::copy_of({bytes.data(), bytes.size()});
-  message_->piece({&piece, 1});
+  call_.send_piece(*message_, plugin::Buffer::copy_of({bytes.data(), bytes.size()}));
 }
 
 void ResponseSender::finish(std::string_view outline, uint64_t size, int64_t records) {
@@ -88,7 +87,7 @@ ResponseSender::Result ResponseSender::send_part(const mvcc::Fetched& part, uint
   // A client that keeps up gets a large part without a copy.
   if (encoded.size() > kPartBytes && sent_bytes_ == 0 && !call_.flow().has_much_queued() &&
       call_.flow().may_send({encoded.size()}, grant)) {
-    message_->piece({&encoded, 1});
+    call_.send_piece(*message_, encoded);
     return Result::kSent;
   }
   part_ = std::move(encoded);
@@ -110,8 +109,7 @@ ResponseSender::Result ResponseSender::send_pieces(const Bytes& part, flow::Gran
     if (pieces % 2 == 0 && !call_.flow().may_send({kPartBytes}, grant))
       return pause(part, Result::kWaitForMemory);
     const uint64_t size = std::min(kPieceBytes, part.size() - sent_bytes_);
-    const plugin::Buffer piece = part.copy(sent_bytes_, size);
-    message_->piece({&piece, 1});
+    call_.send_piece(*message_, part.copy(sent_bytes_, size));
     grant.use(size);
     sent_bytes_ += size;
   }

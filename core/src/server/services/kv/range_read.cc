@@ -42,6 +42,7 @@ void read_with_grant(UnaryCall& call, mvcc::RangeQuery query, flow::Grant grant)
 
 void read_range(UnaryCall& call, const mvcc::RangeQuery& query) {
   call.set_stage(Call::Stage::kReading);
+  call.enter(Step::kStore);
   read_with_grant(call, query, {});
 }
 

@@ -14,6 +14,7 @@ api::RpcError store_was_replaced() { return api::rpc_error(api::Error::kLeaderCh
 
 void ReadTxn::serve(UnaryCall& call) {
   call.set_stage(Call::Stage::kReading);
+  call.enter(Step::kStore);
   std::make_shared<ReadTxn>(call, LargeTxnGate::Pass())->start();
 }
 
