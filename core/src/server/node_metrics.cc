@@ -331,6 +331,7 @@ void NodeMonitor::write_metrics(MetricsWriter* out) {
   write_integrity(parts_, *repair_.snapshots(), repair_.self_check(), out);
   write_waits(context_.limits(), parts_.env.now_ns(), out);
   context_.load().write_metrics(out);
+  context_.timing().write_metrics(out);
   context_.quotas().write_metrics(may_need_login(parts_), out);
   out->gauge("quorate_authorizer_inactive",
              "1 if an authorizer plugin is loaded and authentication is disabled.",
