@@ -13,17 +13,6 @@ using quoratepb::LoadRequest;
 using quoratepb::LoadResponse;
 using LoadEntries = google::protobuf::RepeatedPtrField<LoadEntry>;
 
-// Quoted if it could be taken for a label such as "(total)", or for several columns.
-std::string name_cell(const std::string& name) {
-  if (name.empty()) return "-";
-  const bool is_ambiguous = name == "-" || name[0] == '(' || name.find_first_of(" \"") != std::string::npos;
-  return is_ambiguous ? go_quote(name) : status::printable(name);
-}
-
-std::string prefix_cell(const LoadEntry& entry) {
-  return entry.prefix() == std::string_view("\0", 1) ? "(all keys)" : name_cell(entry.prefix());
-}
-
 Row load_row(std::string name, const LoadEntry& entry, uint64_t window_seconds, std::string other_name) {
   const auto seconds = static_cast<double>(std::max<uint64_t>(window_seconds, 1));
   const auto rate = [&](uint64_t count) {
@@ -117,24 +106,47 @@ std::string entry_json(const LoadEntry& entry) {
 
 }  // namespace
 
+std::string name_cell(const std::string& name) {
+  if (name.empty()) return "-";
+  const bool is_ambiguous = name == "-" || name[0] == '(' || name.find_first_of(" \"") != std::string::npos;
+  return is_ambiguous ? go_quote(name) : status::printable(name);
+}
+
+std::string key_cell(const std::string& key) {
+  return key == std::string_view("\0", 1) ? "(all keys)" : name_cell(key);
+}
+
+std::string member_cell(const std::string& name, uint64_t id) {
+  return name.empty() ? hex(id) : name_cell(name);
+}
+
+std::string missing_json(const LoadResponse& response) {
+  std::vector<std::string> gaps;
+  for (const quoratepb::LoadGap& gap : response.missing())
+    gaps.push_back(join({R"({"id":")", hex(gap.id()), R"(","name":)", json_quote(gap.name()),
+                         ",\"error\":", json_quote(gap.error()), "}"},
+                        ""));
+  return "[" + join(gaps, ",") + "]";
+}
+
 std::string load_text(const LoadResponse& response, LoadRequest::Order order, size_t width) {
   const uint64_t window = response.window_seconds();
   std::string text = window == 0 ? "Totals since each member's start."
                                  : "Per second, over the last " + std::to_string(window) + " s.";
   text += " WATCHES are open now; WAIT is for each call.\n";
   for (const quoratepb::LoadGap& gap : response.missing())
-    text += join({"Warning: the clients of ", gap.name().empty() ? hex(gap.id()) : name_cell(gap.name()),
+    text += join({"Warning: the clients of ", member_cell(gap.name(), gap.id()),
                   " are not counted: ", status::printable(gap.error()), ".\n"},
                  "");
   std::vector<Row> rows = {load_headings("CALLER", "MAIN PREFIX")};
   for (const LoadEntry& entry : response.callers())
     rows.push_back(load_row(entry.is_other() ? "(other)" : name_cell(entry.caller()), entry, window,
-                            prefix_cell(entry)));
+                            key_cell(entry.prefix())));
   rows.push_back(load_row("(total)", response.total(), window, ""));
   rows.emplace_back();
   rows.push_back(load_headings("PREFIX", "MAIN CALLER"));
   for (const LoadEntry& entry : response.prefixes())
-    rows.push_back(load_row(entry.is_other() ? "(other)" : prefix_cell(entry), entry, window,
+    rows.push_back(load_row(entry.is_other() ? "(other)" : key_cell(entry.prefix()), entry, window,
                             name_cell(entry.caller())));
   return text + fitted(std::move(rows), order, width);
 }
@@ -145,14 +157,9 @@ std::string load_json(const LoadResponse& response) {
     for (const LoadEntry& entry : entries) objects.push_back(entry_json(entry));
     return join(objects, ",");
   };
-  std::vector<std::string> gaps;
-  for (const quoratepb::LoadGap& gap : response.missing())
-    gaps.push_back(join({R"({"id":")", hex(gap.id()), R"(","name":)", json_quote(gap.name()),
-                         ",\"error\":", json_quote(gap.error()), "}"},
-                        ""));
   return join({"{\"window_seconds\":", std::to_string(response.window_seconds()),
                ",\"total\":", entry_json(response.total()), ",\"callers\":[", list(response.callers()),
-               "],\"prefixes\":[", list(response.prefixes()), "],\"missing\":[", join(gaps, ","), "]}"},
+               "],\"prefixes\":[", list(response.prefixes()), "],\"missing\":", missing_json(response), "}"},
               "");
 }
 

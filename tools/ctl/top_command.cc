@@ -5,6 +5,7 @@
 
 #include "tools/ctl/context.h"
 #include "tools/ctl/load_report.h"
+#include "tools/ctl/slow_report.h"
 #include "tools/ctl/status/cluster.h"
 #include "tools/ctl/terminal.h"
 #include "tools/ctl/text.h"
@@ -28,6 +29,12 @@ LoadRequest load_request_of(const Arguments& arguments) {
   request.set_order(static_cast<LoadRequest::Order>(choice - choices.begin()));
   request.set_limit(limit);
   request.set_totals(arguments.boolean("totals"));
+  request.set_slow(arguments.boolean("slow"));
+  if (request.slow() && (arguments.given("sort") || request.totals()))
+    throw Failure(kBadArguments,
+                  "--slow prints the slowest requests first, and takes neither --sort nor --totals");
+  if (!request.slow() && arguments.given("since")) throw Failure(kBadArguments, "--since needs --slow");
+  if (arguments.duration("since").count() < 0) throw Failure(kBadArguments, "--since must not be negative");
   return request;
 }
 
@@ -43,11 +50,21 @@ LoadResponse fetch_load(const Context& context, const LoadRequest& request) {
                               "; if the cluster has no quorum, a password cannot log in: use a "
                               "certificate (--cert, --key) instead of --user");
   check_permitted(status, "the role quorate:monitor");
+  if (request.slow() && !response.slow())
+    throw Failure(kError,
+                  "this member is too old to list slow requests; upgrade it, or search its log for "
+                  "\"request stats\"");
   return response;
 }
 
+std::string report_text(const LoadResponse& response, const LoadRequest& request,
+                        std::chrono::nanoseconds since) {
+  return request.slow() ? slow_text(response, {since, request.limit()}, terminal_columns())
+                        : load_text(response, request.order(), terminal_columns());
+}
+
 // Until a signal ends the process.
-[[noreturn]] void refresh_load(const Context& context, LoadRequest request,
+[[noreturn]] void refresh_load(const Context& context, LoadRequest request, std::chrono::nanoseconds since,
                                std::chrono::nanoseconds interval) {
   constexpr uint64_t kOtherLines = 8;
   const uint64_t limit = request.limit();
@@ -55,7 +72,7 @@ LoadResponse fetch_load(const Context& context, const LoadRequest& request) {
     const uint64_t lines = std::max<uint64_t>(terminal_lines(), kOtherLines + 2);
     request.set_limit(std::min(limit, (lines - kOtherLines) / 2));
     try {
-      redraw(load_text(fetch_load(context, request), request.order(), terminal_columns()));
+      redraw(report_text(fetch_load(context, request), request, since));
     } catch (const Failure& failure) {
       if (is_first) throw;
       redraw("Error: " + status::printable(failure.what()) + "\nTrying again.\n");
@@ -68,16 +85,20 @@ int top(const Arguments& arguments) {
   const LoadRequest request = load_request_of(arguments);
   const std::chrono::nanoseconds interval = arguments.duration("interval");
   if (interval.count() < 0) throw Failure(kBadArguments, "--interval must not be negative");
+  const std::chrono::nanoseconds since = arguments.duration("since");
   const Context context(arguments);
   check(context.connection()->wait_connected());
   const Printer::Format format = context.printer().format();
   const bool is_text = format == Printer::Format::kSimple || format == Printer::Format::kTable;
-  if (is_text && interval.count() > 0 && terminal_lines() != 0) refresh_load(context, request, interval);
+  if (is_text && interval.count() > 0 && terminal_lines() != 0)
+    refresh_load(context, request, since, interval);
 
   const LoadResponse response = fetch_load(context, request);
   Printer::Forms forms{.message = &response};
-  forms.simple = forms.table = [&] { return load_text(response, request.order(), terminal_columns()); };
-  forms.json = [&] { return load_json(response); };
+  forms.simple = forms.table = [&] { return report_text(response, request, since); };
+  forms.json = [&] {
+    return request.slow() ? slow_json(response, {since, request.limit()}) : load_json(response);
+  };
   context.printer().show(forms);
   return 0;
 }
@@ -89,14 +110,19 @@ Command top_command() {
   using enum FlagType;
   return {"top", "", 0, 0, "Show which callers and prefixes cause the most load",
     "Sums the last 10 seconds of all members. A caller is a user, else the name in a certificate, else an address. "
-    "Refreshes on a terminal, and prints once to a pipe or with -w json. Needs the role quorate:monitor, and a server that is "
-    "Quorate. To stop a caller, see the server's --limits-file.",
+    "Refreshes on a terminal, and prints once to a pipe or with -w json. Needs the role quorate:monitor, and a server "
+    "that is Quorate. To stop a caller, see the server's --limits-file.\n\n"
+    "With --slow, lists the latest slow requests of all members instead, with the steps in which each has spent its "
+    "time.",
     "quoratectl top\n"
     "quoratectl top --sort=watches\n"
-    "quoratectl top --totals -w json",
+    "quoratectl top --totals -w json\n"
+    "quoratectl top --slow",
     {{"sort", kString, "load", "What to sort by; load is an estimate from all counts", 0, kLoadOrders},
-     {"limit", kInt, "10", "Callers to print, and as many prefixes"},
+     {"limit", kInt, "10", "Callers to print, and as many prefixes; with --slow, requests"},
      {"totals", kBool, "", "Count since each member's start"},
+     {"slow", kBool, "", "List the latest slow requests, the slowest first"},
+     {"since", kDuration, "10m", "With --slow, leave out older requests; 0 leaves out none"},
      {"interval", kDuration, "2s", "Time between refreshes on a terminal; 0 prints once"}}, top};
 }
 // clang-format on

@@ -1,4 +1,4 @@
-// `quoratectl top`: the heaviest callers and prefixes of a cluster.
+// `quoratectl top`: the heaviest callers and prefixes of a cluster, or its slow requests.
 #pragma once
 
 #include "tools/ctl/command.h"
