@@ -1,4 +1,4 @@
-"""--limits-file and `quoratectl top`, with the real programs.
+"""--limits-file, `quoratectl top` and tracing, with the real programs.
 
 usage: programs.py BIN_FOLDER [TEST_CLASS...]
 """
@@ -11,6 +11,7 @@ import os
 import pty
 import re
 import select
+import socket
 import struct
 import subprocess
 import sys
@@ -20,7 +21,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "support/python"))
-from member import Member, wait_until  # noqa: E402
+from member import Member, free_ports, wait_until  # noqa: E402
 
 BIN = sys.argv.pop(1)
 TOO_MANY = "etcdserver: too many requests"
@@ -176,6 +177,30 @@ class Top(MemberTest):
             return {line["msg"] for line in lines if line.get("user") == self.USER}
         wait_until(lambda: slow_lines() >= {"request stats", "apply request took too long"}, "the slow log")
 
+        self.ctl(f"--user={self.USER}:e", "get", "other")
+        lines = self.ctl("--user=root:r", "top", "--slow", "--limit=100").splitlines()
+        self.assertTrue(all(line.isprintable() for line in lines))
+        row = r'(?m)^ *[\d.]+m?s +\d+s +\d+% +default +"eve\\x1b\[2J" +Put +"/a\\x1b\]0;x\\a\\n/k" +\w.* [\d.]+m?s$'
+        self.assertRegex("\n".join(lines), row)
+        self.assertIn("failed: etcdserver: permission denied", "\n".join(lines))
+
+    def test_lists_the_slowest_requests_first(self):
+        for name in "abc":
+            self.put(name)
+        requests = json.loads(self.ctl("top", "--slow", "-w", "json"))["requests"]
+        self.assertEqual(sorted((each["method"], each["caller"], each["key"]) for each in requests),
+                         [("/etcdserverpb.KV/Put", "127.0.0.1", b64(name)) for name in "abc"])
+        times = [sum(each["steps_ns"].values()) for each in requests]
+        self.assertEqual([each["time_ns"] for each in requests], sorted(times, reverse=True))
+        text = self.ctl("top", "--slow", "--limit=2")
+        self.assertRegex(text, r"\AThe slowest 2 of 3 slow requests in the last 10m0s.\n.*STEPS\n.*Put.*\n.*Put.*\n\n"
+                               r'In \d of 3, the longest step was "[a-z ]+":\n\w')
+        self.assertEqual(self.ctl("top", "--slow", "--since=1ns"),
+                         "No slow requests in the last 1ns. --since=0 adds 3 older.\n")
+        for words, error in ((["--slow", "--totals"], "neither --sort nor --totals"), (["--since=1m"], "needs --slow"),
+                             (["--slow", "--since=-1s"], "must not be negative")):
+            self.assertIn(error, self.ctl("top", *words))
+
     def test_names_the_cure_if_a_login_finds_no_quorum(self):
         for step in ("user add root:r", "user grant-role root root", "auth enable",
                      f"--user=root:r member add absent --peer-urls=http://127.0.0.1:{self.member.port}"):
@@ -211,6 +236,56 @@ class Top(MemberTest):
         self.member.process.kill()
         wait_until(lambda: shows("Trying again"), "the error")
         self.assertIsNone(top.poll())
+
+
+class Tracing(unittest.TestCase):
+    def start(self, address, *flags):
+        self.member = self.enterContext(Member(f"{BIN}/quorate", [
+            "--enable-distributed-tracing", f"--distributed-tracing-address={address}",
+            "--distributed-tracing-sampling-rate=1000000", *flags]))
+
+    def put(self):
+        subprocess.run([f"{BIN}/quoratectl", f"--endpoints={self.member.url}", "--command-timeout=60s",
+                        "--dial-timeout=60s", "put", "k", "v"], check=True, capture_output=True)
+
+    def stop(self):
+        self.member.process.terminate()
+        self.assertEqual(self.member.process.wait(60), 0)
+
+    def test_serves_without_its_collector_and_logs_that_once(self):
+        self.start(f"127.0.0.1:{free_ports(1)[0]}")
+        self.put()
+        wait_until(lambda: "cannot export traces" in self.member.log(), "the outage's line")
+        self.put()
+        self.stop()
+        self.assertEqual(self.member.log().count("cannot export traces"), 1)
+
+    def test_stops_while_its_collector_hangs(self):
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(60)
+        self.start(f"127.0.0.1:{listener.getsockname()[1]}")
+        self.put()
+        connection = self.enterContext(listener.accept()[0])
+        connection.settimeout(60)
+        connection.sendall(b"\0\0\0\4\0\0\0\0\0")  # HTTP/2's SETTINGS, and then nothing
+        received = b""
+        while b"etcdserverpb.KV/Put" not in received:
+            part = connection.recv(65536)
+            self.assertTrue(part)
+            received += part
+        self.put()
+        self.stop()
+        with contextlib.suppress(ConnectionResetError):
+            while part := connection.recv(65536):
+                received += part
+        # After a GOAWAY the member would wait for the collector to close its end.
+        self.assertNotIn(b"\0\0\x08\x07\0\0\0\0\0", received)
+
+    def test_starts_without_the_grpc_transport(self):
+        plugins = Path(self.enterContext(tempfile.TemporaryDirectory())) / "plugins.toml"
+        plugins.write_text('[[transport]]\nplugin = "transport-tcp"\n[peer]\ntransport = "transport-tcp"\n')
+        self.start(f"127.0.0.1:{free_ports(1)[0]}", f"--plugins={plugins}")
+        self.assertIn("traces are not exported; add transport-grpc", self.member.log())
 
 
 if __name__ == "__main__":

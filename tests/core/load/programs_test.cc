@@ -15,6 +15,7 @@ void expect_programs_pass(const std::string& test_class) {
 
 TEST(Programs, Limits) { expect_programs_pass("Limits"); }
 TEST(Programs, Top) { expect_programs_pass("Top"); }
+TEST(Programs, Tracing) { expect_programs_pass("Tracing"); }
 
 }  // namespace
 }  // namespace quorate::test
