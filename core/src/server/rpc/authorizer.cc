@@ -262,9 +262,11 @@ void Authorizer::ask_leader(std::unique_ptr<Pending> pending) {
 }
 
 void Authorizer::after_barrier(std::unique_ptr<Pending> pending, Denial otherwise) {
+  pending->call->enter(Step::kReadIndex);  // or a slow link would look like a slow plugin
   parts_.reads->wait_proxyable([this, pending = std::move(pending),
                                 otherwise = std::move(otherwise)](const ProxyableResult& result) mutable {
     if (pending->call->ended()) return;
+    pending->call->enter(Step::kAuth);
     if (result.is_for_leader) return decide(std::move(pending));
     if (result.error && (!otherwise || parts_.status.is_halted()))
       return pending->call->finish(*result.error);
