@@ -87,6 +87,7 @@ nav:
       - Observe:
           - docs/operate/monitoring.md
           - docs/operate/console.md
+          - docs/operate/slow-requests.md
           - docs/operate/load.md
       - Repair:
           - docs/operate/runbooks.md
