@@ -52,7 +52,8 @@ LoadResponse fetch_load(const Context& context, const LoadRequest& request) {
   check_permitted(status, "the role quorate:monitor");
   if (request.slow() && !response.slow())
     throw Failure(kError,
-                  "this member is too old to list slow requests; upgrade it, or search its log for "
+                  "the member that responded is too old to list slow requests; give --endpoints of an "
+                  "upgraded one, or search the logs for "
                   "\"request stats\"");
   return response;
 }

@@ -119,6 +119,14 @@ TEST_F(Steps, AFollowersSlowDiskIsLogSyncThere) {
   EXPECT_EQ(longest_step("k"), "log sync");
 }
 
+TEST_F(Steps, TheWaitForANewTokensEntryIsNotAuth) {
+  slow_disk(follower);
+  const std::string fresh = login("alice");
+  member = follower;
+  ASSERT_EQ(get(fresh, "k"), "");
+  EXPECT_EQ(longest_step("k"), "apply wait");
+}
+
 TEST_F(Steps, TheOtherMembersDisksAreReplication) {
   for (const size_t other : {follower, 3 - leader - follower}) slow_disk(other);
   ASSERT_EQ(put(alice, "k"), "");

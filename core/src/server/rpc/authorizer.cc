@@ -253,19 +253,23 @@ void Authorizer::ask_leader(std::unique_ptr<Pending> pending) {
   const plugin::Buffer request = pending->request;
   auto decided = [this, pending = std::move(pending)](std::optional<Decision> decision) mutable {
     if (pending->call->ended()) return;
+    pending->call->enter(Step::kAuth);
     if (!decision) return decide(std::move(pending));
     if (decision->identity) pending->call->set_identity(std::move(decision->identity));
     const Expanded expanded(parts_.env.options, *pending->call, pending->request);
     conclude(*pending, expanded.access, std::move(decision->denial));
   };
+  call.enter(Step::kProxy);
   request_decision(call, is_identified, request, call.context().scope().guard(std::move(decided)));
 }
 
 void Authorizer::after_barrier(std::unique_ptr<Pending> pending, Denial otherwise) {
-  pending->call->enter(Step::kReadIndex);  // or a slow link would look like a slow plugin
+  pending->call->enter(Step::kRaft);  // or a slow link or disk would look like a slow plugin
   parts_.reads->wait_proxyable([this, pending = std::move(pending),
                                 otherwise = std::move(otherwise)](const ProxyableResult& result) mutable {
     if (pending->call->ended()) return;
+    if (auto* unary = dynamic_cast<UnaryCall*>(pending->call.get()); unary != nullptr && !result.error)
+      unary->end_read_wait(result.confirmed_ns);
     pending->call->enter(Step::kAuth);
     if (result.is_for_leader) return decide(std::move(pending));
     if (result.error && (!otherwise || parts_.status.is_halted()))
