@@ -71,7 +71,9 @@ std::string download_snapshot(client::Stream& stream, const std::function<void(s
     size += part.blob().size();
     bar.set(size, size + part.remaining_bytes());
   }
-  check_permitted(stream.status(), "the role root, or quorate:backup with read permission on all keys",
+  check_permitted(stream.status(),
+                  "the role root, or if all members run Quorate 0.11 or later, quorate:backup with read "
+                  "permission on all keys",
                   kInterrupted);
   if (hash->finish() != tail)
     throw Failure(kInterrupted, "the snapshot does not match its SHA-256; nothing was saved");

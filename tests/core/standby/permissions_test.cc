@@ -98,6 +98,17 @@ TEST_F(StandbyRights, TheBuiltInRoleIsEnoughToFollowForwardAndFence) {
   EXPECT_NE(put(kStandby, "k2"), 0) << error;
 }
 
+TEST_F(StandbyRights, ARightThatIsLostLaterIsReportedUntilItIsBack) {
+  give("dr", "quorate:standby", api::Permission::Type::kReadWrite);
+  start_standby();
+  give("dr", "quorate:standby", api::Permission::Type::kRead);
+  rig.time.run_for(10 * kSecond);
+  EXPECT_TRUE(has(errors_of(leader(kStandby)), "needs the role quorate:standby"));
+  give("dr", "quorate:standby", api::Permission::Type::kReadWrite);
+  rig.time.run_for(10 * kSecond);
+  EXPECT_EQ(errors_of(leader(kStandby)), "");
+}
+
 TEST_F(StandbyRights, AMissingRightShowsBeforeThePromotion) {
   // Each role may list the roles and read all keys, and so could follow for a while.
   give("dr", "quorate:backup", api::Permission::Type::kRead);

@@ -277,9 +277,19 @@ TEST_F(MixedUpgrade, ABuiltInRoleGainsNoRightBesideTheOtherVersion) {
                           {"Defragment", "", {"operator"}},
                           {"HashKV", "", {"operator", "standby"}},
                           {"UserList", "", {"monitor", "operator"}}};
+  call_text(cluster_[0], "RoleAdd", "name: 'tenant'");
+  call_text(cluster_[0], "RoleGrantPermission", "name: 'tenant' perm { key: 'a' range_end: 'b' }");
+  add_user(cluster_[0], "tenant", "tenant");
+  const std::string login = "Authorization: " + log_in(cluster_[0], "tenant", password_of("tenant"));
   for (const size_t leader : {0, 1}) {
     ASSERT_EQ(cluster_.move_leader(leader), "") << cluster_.log();
     for (size_t i = 0; i < kMembers; ++i) {
+      // The older release would show the tenant a quota that encloses its prefix.
+      const Ended usage = run({{find_program("curl"), "-sS", "--noproxy", "*", "-H", login, "-d",
+                                R"({"prefix":"YQ=="})", cluster_[i].client_url() + "/v3/inspect/usage"},
+                               {},
+                               {}});
+      EXPECT_EQ(usage.out.find("permission denied") == std::string::npos, i == 0 && leader == 0) << usage.out;
       for (const auto& [name, token] : tokens) {
         for (const Probe& probe : probes) {
           SCOPED_TRACE(probe.method + " as " + name + " at " + cluster_.name(i) + ", led by " +

@@ -120,7 +120,8 @@ std::string RemoteSource::check_access() const {
                   "the source is etcd " + go_quote(version) +
                       ", whose watches can lose events; upgrade it to 3.5 or later, or use `snapshot save`");
   const std::string needs =
-      "a backup needs a user with the role root, or quorate:backup and read permission on all keys";
+      "a backup needs a user with the role root, or from Quorate 0.11 on quorate:backup and read permission "
+      "on all keys";
   pb::AuthRoleListResponse roles;
   check(context_.try_call("Auth/RoleList", pb::AuthRoleListRequest(), roles, {.stop = stop_}), kError, needs);
   // The branch that does not run is authorized too, so this reads nothing.

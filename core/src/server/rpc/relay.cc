@@ -9,7 +9,14 @@ namespace quorate::server {
 namespace {
 
 // Of the requests and of a decision. The caller's fields follow them.
-enum Field : uint32_t { kPath = 1, kMessage = 2, kAcceptsParts = 15, kDenialCode = 1, kDenialText = 2 };
+enum Field : uint32_t {
+  kPath = 1,
+  kMessage = 2,
+  kAcceptsParts = 15,
+  kHidesQuotas = 16,
+  kDenialCode = 1,
+  kDenialText = 2
+};
 
 api::RpcError malformed() { return {api::GrpcCode::kInvalidArgument, "the call is malformed"}; }
 
@@ -20,6 +27,7 @@ plugin::Buffer encode(const Call& call, const Caller& caller, const plugin::Buff
   out.bytes_field(kMessage, {message.chars(), message.size()});
   out.append(who);
   out.varint_field(kAcceptsParts, true);  // otherwise a leader of 0.10.0 refuses responses above 1 MiB
+  if (call.method_id() == api::MethodId::kInspectUsage) out.varint_field(kHidesQuotas, true);
   return out.take();
 }
 
@@ -32,14 +40,18 @@ struct Forwarded {
 std::optional<Forwarded> decode(const peer::Request& request, Caller::Origin origin) {
   const std::string_view bytes(request.message.chars(), request.message.size());
   std::string_view path, message;
+  bool hides_quotas = false;
   wire::FieldReader fields(bytes);
   while (fields.next()) {
     if (fields.number() == kPath && fields.is_bytes()) path = fields.bytes();
     if (fields.number() == kMessage && fields.is_bytes()) message = fields.bytes();
+    if (fields.number() == kHidesQuotas) hides_quotas = true;
   }
   const api::Method* method = api::find_method(path);
   std::optional<Caller> caller = decode_caller(bytes, origin, request.from);
   if (method == nullptr || !caller) return std::nullopt;
+  // A member of 0.10.0 shows the quota that encloses a prefix, so its client must be allowed all keys.
+  if (method->id == api::MethodId::kInspectUsage && !hides_quotas) message = "";
   return Forwarded{*method, plugin::Buffer::copy_of({message.data(), message.size()}), std::move(*caller)};
 }
 

@@ -55,6 +55,7 @@ std::vector<std::string> Leader::problems(bool is_behind) const {
   const auto& [follower, poller, comparison] = *following_;
   if (is_behind && !follower.is_verified() && !follower.failure().starts_with("etcdserver: the standby"))
     all.push_back("the standby is not following its source: " + follower.failure());
+  if (poller.lacks_rights()) all.emplace_back(kLacksRights);
   if (!poller.auth_failure().empty())
     all.push_back("the standby's users and roles are out of date: " + poller.auth_failure());
   if (!comparison.problem().empty()) all.push_back(comparison.problem());

@@ -51,6 +51,11 @@ void Poller::sync(bool all_ttls, Done done) {
          const backup::ChangeBatch& changes = reading.changes;
          // A revoked permission must not wait until the standby has caught up.
          if (reading.auth_differs) copy_auth();
+         if (reading.auth_differs || lacks_rights_) {
+           check_rights(session_.source, scope_.guard([this](const api::RpcError& failure) {
+             if (failure.ok() || failure.text == kLacksRights) lacks_rights_ = !failure.ok();
+           }));
+         }
          if (error.ok() && !reading.auth_differs) {
            auth_failure_.clear();
            failed_copies_ = 0;

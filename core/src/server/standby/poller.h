@@ -27,6 +27,8 @@ class Poller {
   void sync(bool all_ttls, Done done);
   bool is_copying_auth() const { return auth_copy_ != nullptr; }
   const std::string& auth_failure() const { return auth_failure_; }  // empty: the last copy succeeded
+  // Whether the standby's user has lost a right since the follower connected.
+  bool lacks_rights() const { return lacks_rights_; }
   // Whether the source may have compacted a revision before the watch delivered it, since the last call.
   bool take_unproven() { return std::exchange(is_unproven_, false); }
 
@@ -53,7 +55,7 @@ class Poller {
   std::string auth_failure_;
   uint64_t next_poll_ns_ = 0;
   int64_t polled_revision_ = 0;  // was applied when the last poll asked for the compacted revision
-  bool is_polling_ = false, is_unproven_ = false;
+  bool is_polling_ = false, is_unproven_ = false, lacks_rights_ = false;
 };
 
 }  // namespace quorate::server::standby
