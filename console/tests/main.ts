@@ -4,7 +4,9 @@ import { after, describe } from "node:test";
 import { accessTests } from "./access_test";
 import { accessibilityTests } from "./accessibility_test";
 import { clientsTests } from "./clients_test";
+import { costTests } from "./cost_test";
 import { differenceTests } from "./difference_test";
+import { draftsTests } from "./drafts_test";
 import { failoverTests } from "./failover_test";
 import { findingsTests } from "./findings_test";
 import { floodTests } from "./flood_test";
@@ -31,6 +33,8 @@ const SUITES = {
   serving: servingTests,
   keys: keysTests,
   questions: questionsTests,
+  drafts: draftsTests,
+  cost: costTests,
   freshness: freshnessTests,
   search: searchTests,
   quota: quotaTests,

@@ -54,6 +54,25 @@ export function questionsTests() {
     });
   }
 
+  for (const [view, notice] of [
+    ["edit", "Someone has changed the key"],
+    ["history", "This history is out of date"],
+  ] as const) {
+    it(`asks before it deletes a version that only a poll has read (${view})`, async () => {
+      const key = `/polled/${view}`;
+      await cluster.first.put(key, "mine");
+      await open(`keys?key=${key}&view=${view}`, async (page) => {
+        await (view === "edit" ? editor(page).waitFor() : shows(page, "mine"));
+        await cluster.first.put(key, "theirs");
+        await shows(page, notice);
+        await click(page, "Delete");
+        await click(page, "Delete");
+        await shows(page, "Not deleted.");
+        assert.equal(await valueOf(key), "theirs");
+      });
+    });
+  }
+
   it("disables an answer when it appears, for a double tap", async () => {
     await cluster.first.put("/tap", "v");
     await open("keys?key=/tap", async (page) => {

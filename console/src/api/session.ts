@@ -1,10 +1,12 @@
 // Who the page acts as. The token is only ever in this module's memory, and the password is not kept.
 import { storage, Store } from "../lib/store";
-import { toApiError } from "./error";
+import { sleep } from "../lib/time";
+import { Code, toApiError } from "./error";
 import { lostMember, postJson, REQUIRE_LEADER } from "./http";
 import { queued } from "./queue";
 
 const TIMEOUT_MS = 20_000;
+const [LIMITED_RETRIES, LIMITED_MS] = [3, 1000];
 
 export interface Session {
   /** Empty if the page does not know. */
@@ -38,6 +40,8 @@ export async function logIn(name: string, password: string): Promise<void> {
 
 /** Reloads the page, which drops the token and everything that was read or typed with it. */
 export function logOut(): void {
+  // Without a user the page has no drafts, whose question would hold up the reload.
+  session.set({ ...session.get(), user: "" });
   storage(() => sessionStorage.clear());
   location.reload();
 }
@@ -68,6 +72,18 @@ export async function authorized<T>(request: (headers: Record<string, string>) =
   }
 }
 
+/** Repeats a read that exceeded the user's limit. If it failed, a load of many calls would repeat them all. */
+async function patiently<T>(send: () => Promise<T>, signal = new AbortController().signal): Promise<T> {
+  for (let retries = 0; ; retries++) {
+    try {
+      return await send();
+    } catch (thrown) {
+      if (toApiError(thrown).code !== Code.resourceExhausted || retries === LIMITED_RETRIES) throw thrown;
+      await sleep(LIMITED_MS, signal);
+    }
+  }
+}
+
 export interface CallOptions {
   timeoutMs?: number;
   /** The call does not wait behind the page's reads. */
@@ -82,6 +98,6 @@ export function call<T>(path: string, body: object, signal?: AbortSignal, option
   return authorized((credentials) => {
     const headers = { ...credentials, ...(!isLocal && REQUIRE_LEADER) };
     const send = () => postJson<T>(path, body, { headers, signal }, timeoutMs);
-    return isUrgent ? send() : queued(send);
+    return isUrgent ? send() : queued(() => patiently(send, signal));
   });
 }

@@ -1,4 +1,4 @@
-import { type FormEvent, useEffect, useState } from "react";
+import { type FormEvent, useEffect, useRef, useState } from "react";
 
 import { type Conflict, type Guard, type KeyValue, put, putUnguarded } from "../api/kv";
 import { type Bytes, escapeBytes, unescapeBytes } from "../lib/bytes";
@@ -82,6 +82,8 @@ interface EditorProps {
   isNew?: boolean;
   /** The key as the page has last read it. */
   stored?: KeyValue;
+  /** The user may no longer read the key. */
+  isDenied?: boolean;
 }
 
 export function Editor(props: EditorProps) {
@@ -93,7 +95,7 @@ export function Editor(props: EditorProps) {
   return <Form key={discards} {...props} onDiscard={onDiscard} />;
 }
 
-function Form({ name, isNew = false, stored, onDiscard }: EditorProps & { onDiscard: () => void }) {
+function Form({ name, isNew = false, stored, isDenied, onDiscard }: EditorProps & { onDiscard: () => void }) {
   const { link, readable, writable } = useKeys();
   const unsaved = useUnsaved(name, isNew);
   const [resumed] = useState(unsaved);
@@ -102,11 +104,14 @@ function Form({ name, isNew = false, stored, onDiscard }: EditorProps & { onDisc
   const { base } = initial;
   const [keyText, setKeyText] = useState(initial.keyText);
   const [draft, setDraft] = useState(initial.draft);
+  // A Secret stays one while its text is no valid JSON.
+  const isSecret = useRef(resumed?.isSecret ?? false);
   useEffect(() => {
+    isSecret.current ||= decodeValue(unescapeBytes(keyText), valueOf(draft) ?? "").isSecret;
     const isUntouched = keyText === initial.keyText && JSON.stringify(draft) === JSON.stringify(initial.draft);
     if (isUntouched && !resumed) return discard(name, isNew);
-    const { isSecret } = decodeValue(unescapeBytes(keyText), valueOf(draft) ?? "");
-    keep({ name, base, keyText, draft, isSecret, time: isUntouched && resumed ? resumed.time : Date.now() });
+    const time = isUntouched && resumed ? resumed.time : Date.now();
+    keep({ name, base, keyText, draft, isSecret: isSecret.current, time });
   }, [name, isNew, initial, resumed, base, keyText, draft]);
   const [conflict, setConflict] = useState<Conflict>();
   const [hasChangedLineEnds, setChangedLineEnds] = useState(false);
@@ -118,7 +123,7 @@ function Form({ name, isNew = false, stored, onDiscard }: EditorProps & { onDisc
   const otherForm = () => (value === undefined ? undefined : draft.isHex ? asText(value) : asHex(value));
   const indented = !draft.isHex && parseJson(draft.text) ? indentJson(draft.text) : undefined;
   const breaksJson = !draft.isHex && base?.isJson && indented === undefined;
-  const hasMovedOn = base && `${stored?.modRevision}` !== base.modRevision;
+  const hasMovedOn = base && !isDenied && `${stored?.modRevision}` !== base.modRevision;
   const isReadable = covers(readable, keyRange(key));
   const save = (guard: Guard | undefined) =>
     run(async () => {
@@ -195,6 +200,7 @@ function Form({ name, isNew = false, stored, onDiscard }: EditorProps & { onDisc
       )}
       {breaksJson && <Notice tone="warning">The stored value is JSON, and this is not.</Notice>}
       {unsaved && !unsaved.isStored && <p className="muted">This draft will not survive a reload of the page.</p>}
+      {isDenied && <Notice tone="warning">Your roles no longer let you read this key.</Notice>}
       {isNew && <NameNotice name={key} />}
       {savedUnread === key && !unsaved && <Notice tone="good">Saved {escapeBytes(key)}.</Notice>}
       {hasMovedOn && !conflict && !busy && (

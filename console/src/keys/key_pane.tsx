@@ -1,9 +1,9 @@
 import { useMemo, useState } from "react";
 
-import { get, type KeyValue } from "../api/kv";
+import { get, type KeyValue, list } from "../api/kv";
 import type { Bytes } from "../lib/bytes";
 import { formatBytes, formatCount, formatLease } from "../lib/format";
-import { useLoad } from "../lib/load";
+import { pauseAfterBytes, useLoad } from "../lib/load";
 import { covers, keyRange } from "../lib/ranges";
 import { href } from "../lib/route";
 import { Breadcrumbs, Tabs } from "../ui/layout";
@@ -17,6 +17,27 @@ import { History } from "./history";
 import { LiveView } from "./live";
 import { RestoreDialog } from "./restore";
 import { useUnsaved } from "./unsaved";
+
+const LARGE_BYTES = 20_000;
+
+interface Latest {
+  kv?: KeyValue;
+  revision: bigint;
+  /** The size of a value that had to be read once more. */
+  rereadBytes: number;
+}
+
+/** A large value is read again only if its key has changed. */
+async function readKey(name: Bytes, signal: AbortSignal, previous?: Latest): Promise<Latest> {
+  const old = previous?.kv;
+  if (old && old.value.length > LARGE_BYTES) {
+    const { keys, revision } = await list(keyRange(name), 1, signal);
+    const isSame = keys[0]?.modRevision === old.modRevision && keys[0].version === old.version;
+    if (isSame) return { kv: old, revision, rereadBytes: 0 };
+  }
+  const read = await get(name, signal);
+  return { ...read, rereadBytes: (old && read.kv?.value.length) ?? 0 };
+}
 
 function Facts({ kv, value }: { kv: KeyValue; value: Decoded }) {
   return (
@@ -37,30 +58,34 @@ export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
   const [deleting, setDeleting] = useState<KeyValue>();
   const [restoring, setRestoring] = useState<{ old: KeyValue; read?: KeyValue }>();
   // An editor must begin with the stored value, so it is not given one that was read before it was opened.
-  const loaded = useLoad((signal) => get(name, signal), {
+  const loaded = useLoad<Latest>((signal, previous) => readKey(name, signal, previous), {
     key: `${view === "edit"} ${covers(readable, keyRange(name))}`,
     version: view,
+    everyMs: ({ rereadBytes }) => pauseAfterBytes(rereadBytes),
   });
   const unsaved = useUnsaved(name, false);
   const kv = loaded.data?.kv;
+  // Only the tab Value shows what a poll has read. Elsewhere, Delete must ask about a version that came later.
+  const [seen, setSeen] = useState<KeyValue>();
+  if (seen !== kv && (view === undefined || !seen || !loaded.data)) setSeen(kv);
   const value = useMemo(() => kv && decodeValue(kv.key, kv.value), [kv]);
   const isWritable = covers(writable, keyRange(name));
   // An edit without the schema would damage these.
   const isEditable = isWritable && value && value.format !== "protobuf" && value.format !== "encrypted";
 
-  const body = (latest: { kv?: KeyValue; revision: bigint }) => {
+  const isDenied = loaded.error?.isDenied;
+  const editor = (
+    <Masked isSecret={Boolean(value?.isSecret || unsaved?.isSecret)}>
+      <Editor name={name} stored={kv} isDenied={isDenied} />
+    </Masked>
+  );
+  const body = (latest: Latest) => {
     if (view === "history") {
       const onRestore = isWritable ? (old: KeyValue, read?: KeyValue) => setRestoring({ old, read }) : undefined;
       return <History name={name} latest={latest} onRestore={onRestore} />;
     }
     // An editor stays, with its input, if the key is deleted meanwhile.
-    if (view === "edit" && (isEditable || unsaved)) {
-      return (
-        <Masked isSecret={Boolean(value?.isSecret || unsaved?.isSecret)}>
-          <Editor name={name} stored={kv} />
-        </Masked>
-      );
-    }
+    if (view === "edit" && (isEditable || unsaved)) return editor;
     if (!kv || !value) {
       return (
         <Placeholder icon="key" title="This key does not exist">
@@ -90,7 +115,7 @@ export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
         )}
         {loaded.data && !isWritable && <span className="badge">read-only</span>}
         {kv && isWritable && (
-          <button className="button danger" onClick={() => setDeleting(kv)}>
+          <button className="button danger" onClick={() => setDeleting(seen)}>
             Delete
           </button>
         )}
@@ -105,6 +130,8 @@ export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
       <div className="pane-body">
         {view === "live" ? (
           <LiveView range={keyRange(name)} />
+        ) : view === "edit" && unsaved && isDenied ? (
+          editor
         ) : (
           <Await loaded={loaded} denied="Your roles do not let you read this key.">
             {body}

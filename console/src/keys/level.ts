@@ -19,6 +19,8 @@ export interface LevelPage {
   entries: Entry[];
   /** The key at which the next page begins, if there is one. */
   next?: Bytes;
+  /** How many calls it took. */
+  calls: number;
 }
 
 /** The path of the entry directly below `prefix` that holds `key`. */
@@ -38,12 +40,14 @@ export async function listLevel(
 ): Promise<LevelPage> {
   const entries: Entry[] = [];
   let reportedMs = performance.now();
+  let calls = 0;
   let limit = PAGE_ENTRIES + 1;
   for (const range of clip(ranges, prefixRange(prefix))) {
     // The keys that the last response left out. Those that the next one does not count were skipped.
     let remaining = 0;
     for (let rest = range; ;) {
       const batch = isEmpty(rest) ? { keys: [], count: 0, revision } : await list(rest, limit, signal, revision);
+      calls++;
       revision = batch.revision;
       let last = entries.at(-1);
       if (last && remaining > 0) last.count += remaining - batch.count;
@@ -51,7 +55,7 @@ export async function listLevel(
       for (const { key } of batch.keys) {
         const path = entryOf(key, prefix);
         if (last?.path !== path) {
-          if (entries.length === PAGE_ENTRIES) return { entries, next: key };
+          if (entries.length === PAGE_ENTRIES) return { entries, next: key, calls };
           entries.push((last = { path, isPrefix: key.includes("/", prefix.length), count: 0 }));
         }
         last.count++;
@@ -67,5 +71,5 @@ export async function listLevel(
       limit = entries.length - known > 1 ? Math.min(2 * limit, 256) : Math.max(limit >> 1, MIN_BATCH);
     }
   }
-  return { entries };
+  return { entries, calls };
 }

@@ -11,6 +11,8 @@ import { useKeys } from "./context";
 import { type Entry, entryOf, listLevel } from "./level";
 
 const MAX_INDENT = 12;
+/** A level takes a call for each large prefix, and each counts against the user's limits and is in the audit log. */
+const [CALL_PAUSE_MS, MIN_PAUSE_MS] = [2000, 5000];
 // A tree may contain only items, so a message is one too. It takes no focus.
 const NOTE = { role: "treeitem", "aria-disabled": true };
 const ITEMS = "[role=treeitem][tabindex]";
@@ -96,6 +98,7 @@ function Level({ from, until, ...level }: LevelProps & { from: Bytes; until?: By
   const ranges = clip(readable, { begin: from, end });
   const { data, error } = useLoad((signal) => listLevel(prefix, ranges, setEarly, signal), {
     version: JSON.stringify(ranges),
+    everyMs: ({ calls }) => Math.max(calls * CALL_PAUSE_MS, MIN_PAUSE_MS),
   });
   const selected = selection.path.startsWith(prefix) ? entryOf(selection.path, prefix) : "";
   const next = data?.next === undefined ? undefined : entryOf(data.next, prefix);

@@ -37,8 +37,9 @@ export function useUnsaved(name: Bytes, isNew: boolean): Kept | undefined {
   return useStore(all).find(({ id }) => id === idOf(name, isNew));
 }
 
-export function discard(name: Bytes, isNew: boolean): void {
-  const id = idOf(name, isNew);
+export const discard = (name: Bytes, isNew: boolean): void => remove(idOf(name, isNew));
+
+function remove(id: string): void {
   storage(() => sessionStorage.removeItem(id));
   all.set(all.get().filter((one) => one.id !== id));
 }
@@ -52,6 +53,15 @@ export function keep(input: Unsaved): void {
   });
   all.set([...all.get().filter(({ id }) => id !== kept.id), { ...kept, isStored: isStored ?? false }]);
 }
+
+// Whoever logs in must not find another user's text in the browser. What was typed before authentication was enabled
+// belongs to the one who then logs in.
+session.subscribe(() => {
+  if (session.get().user === "") return;
+  const others = all.get().filter((one) => !isOwn(one));
+  for (const { id } of others) remove(id);
+  for (const one of others) if (one.user === "") keep(one);
+});
 
 // The page cannot tell a reload from closing the tab, which drops the storage too.
 addEventListener("beforeunload", (event) => {

@@ -40,6 +40,8 @@ export interface Found {
   leases: { id: string; key?: Bytes }[];
   /** The keys that begin with the text. Undefined if the user may not read them. */
   keyCount?: number;
+  /** The size of the values that were read. Undefined if a call was denied. */
+  bytes?: number;
 }
 
 /** Finds the lease whose ID is `text`, also in decimal as JSON has it, and those of the first keys with that prefix. */
@@ -49,11 +51,10 @@ export async function findLeases(text: Bytes, signal: AbortSignal): Promise<Foun
   for (const id of new Set([parseId(text), decimal])) {
     if (id && (await readTerm(id, signal)).leftSeconds !== undefined) leases.push({ id });
   }
-  const listing =
-    (await unlessDenied(listWithValues(prefixRange(text), PAGE_LEASES, signal))) ??
-    (await unlessDenied(listWithValues(keyRange(text), 1, signal)));
+  const byPrefix = await unlessDenied(listWithValues(prefixRange(text), PAGE_LEASES, signal));
+  const listing = byPrefix ?? (await unlessDenied(listWithValues(keyRange(text), 1, signal)));
   for (const { key, lease } of listing?.keys ?? []) {
     if (lease && !leases.some(({ id }) => id === lease)) leases.push({ id: lease, key });
   }
-  return { leases, keyCount: listing?.count };
+  return { leases, keyCount: listing?.count, bytes: byPrefix?.keys.reduce((sum, { value }) => sum + value.length, 0) };
 }

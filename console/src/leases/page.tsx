@@ -4,7 +4,7 @@ import { type ReactNode, useState } from "react";
 
 import { type Bytes, escapeBytes } from "../lib/bytes";
 import { formatCount, formatDuration, formatLease, plural } from "../lib/format";
-import { useLoad } from "../lib/load";
+import { pauseAfterBytes, useLoad } from "../lib/load";
 import { href, type Route } from "../lib/route";
 import { Card, Meter, PageHeader, pageOf, Pager, Search } from "../ui/layout";
 import { Await, Placeholder } from "../ui/states";
@@ -108,8 +108,10 @@ function describeKeys({ keyCount, leases }: Found): string {
 }
 
 function FoundLeases({ search }: { search: Bytes }) {
+  // Each denial is a record in the audit log.
+  const everyMs = ({ bytes }: Found) => (bytes === undefined ? Infinity : pauseAfterBytes(bytes));
   return (
-    <Await loaded={useLoad((signal) => findLeases(search, signal), { key: search })}>
+    <Await loaded={useLoad((signal) => findLeases(search, signal), { key: search, everyMs })}>
       {(found) =>
         found.leases.length === 0 ? (
           <Placeholder icon="search" title="No lease was found">

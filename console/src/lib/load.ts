@@ -45,6 +45,9 @@ interface Reading {
 const readings = new Set<Reading>();
 const refreshes = new Store(0);
 
+/** The pause after a load of values: 5 s for each 20 kB, because they count against the user's limit of bytes. */
+export const pauseAfterBytes = (bytes: number): number => POLL_MS * Math.max(bytes / 20_000, 1);
+
 /** Reads everything on the page again. */
 export const refresh = (): void => refreshes.set(refreshes.get() + 1);
 
