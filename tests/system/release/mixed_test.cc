@@ -200,7 +200,8 @@ class MixedUpgrade : public testing::Test {
       }
       return ids;
     };
-    const std::string first = "unix://absent:1", second = "unix://absent:2";
+    // Within one second, the same URL would give the ID of a member that was removed.
+    const std::string first = "unix://absent:" + std::to_string(10 + i), second = "unix://absent:2";
     ASSERT_EQ(ask("MemberAdd", "isLearner: true peerURLs: '" + first + "'"), "ok");
     const std::string id = learners()[first];
     ASSERT_EQ(ask("MemberUpdate", id + " peerURLs: '" + second + "'"), "ok");
