@@ -333,7 +333,7 @@ class PathIndex {
 }  // namespace method_table
 
 constexpr std::array<Method, kMethodCount> kMethods = [] {
-  using namespace method_table;
+  using method_table::kAdmissions, method_table::kExecutions, method_table::kSignatures;
   std::array<Method, kMethodCount> all{};
   for (size_t i = 0; i < kMethodCount; ++i)
     all[i] = {kSignatures[i].columns, kAdmissions[i].columns, kExecutions[i].columns, kSignatures[i].id};

@@ -189,7 +189,7 @@ TEST_F(Tracing, ASpanHasItsParentAndStepsButNoKeyAndNoUser) {
   std::memcpy(&start_ns, fields_of(span, 7).at(0).data(), sizeof start_ns);
   std::memcpy(&end_ns, fields_of(span, 8).at(0).data(), sizeof end_ns);
   EXPECT_LT(start_ns - began_unix_ns, kSecond / 100);
-  EXPECT_NEAR(end_ns - start_ns, kSecond / 5, kSecond / 100);
+  EXPECT_NEAR(end_ns - start_ns, 0.2 * kSecond, 0.01 * kSecond);
   auto attributes = attributes_of(span, 9);
   EXPECT_EQ(attributes["rpc.response.status_code"], "OK");
   EXPECT_NEAR(std::stod(attributes["quorate.step.log_sync_us"]), 200'000, 10'000);
