@@ -303,6 +303,11 @@ Status read_times(Config* config) {
   if (node.heartbeat_ms > node.election_ms / 5)
     return invalid(election + " should be at least as 5 times as " + heartbeat +
                    "; raise the timeout to five heartbeats or more, or shorten the interval");
+  if (node.election_ms < 50)
+    config->notices.push_back({Notice::Level::kWarn,
+                               "the election timeout is in milliseconds, and so short that a brief delay "
+                               "deposes the leader; the default is 1000",
+                               {{"election-timeout", values.text("election-timeout")}}});
   int64_t progress = values.signed_number("watch-progress-notify-interval");
   // As etcd: 0 says nothing, and too little becomes what is allowed.
   constexpr int64_t kUsualProgress = 600'000'000'000, kLeastProgress = 100'000'000;
@@ -466,6 +471,11 @@ Status read_limits(Config* config) {
       at_most(config, "max-request-bytes", values.number("max-request-bytes"), kRequestCeilingBytes);
   if (node.max_request_bytes == 0)  // etcd never becomes ready with it
     return wrong(values, "max-request-bytes", "would refuse every write; the default is 1572864");
+  if (node.max_request_bytes < (16u << 10))
+    config->notices.push_back({Notice::Level::kWarn,
+                               "the request limit is in bytes, and so low that ordinary writes fail; the "
+                               "default is 1572864",
+                               {{"max-request-bytes", values.text("max-request-bytes")}}});
   if (node.max_request_bytes > (10u << 20))
     config->notices.push_back({Notice::Level::kWarn,
                                "exceeded recommended request limit",

@@ -116,8 +116,24 @@ class LimitsReader : TomlReader {
     if (!status.ok()) return status;
     status = read_count(table, "limit", "watches", &limit.watches);
     if (status.ok()) status = read_enforce(table, "limit", &limit.enforce);
+    if (status.ok() && limit.enforce && limit.name == CallerLimit::kAnyUser) warn_of_zeros(table, limit);
     limits_.push_back(std::move(limit));
     return status;
+  }
+
+  // In many programs, 0 means no limit.
+  void warn_of_zeros(const toml::table& table, const CallerLimit& limit) {
+    const std::pair<std::string, bool> keys[] = {{"reads", limit.reads == 0.0},
+                                                 {"writes", limit.writes == 0.0},
+                                                 {"bytes", limit.bytes == 0.0},
+                                                 {"watches", limit.watches == 0u}};
+    for (const auto& [key, is_zero] : keys) {
+      if (!is_zero) continue;
+      warnings_.emplace_back(wrong(*table.get(key), "limit." + key,
+                                   "0 allows nothing to any user without another table, root included; for "
+                                   "no limit, leave the key out")
+                                 .text());
+    }
   }
 
   Status read_quota(const toml::table& table) {

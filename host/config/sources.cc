@@ -1,5 +1,6 @@
 // Which source a setting comes from: the command line, the environment or --config-file.
 #include <algorithm>
+#include <cctype>
 #include <filesystem>
 
 #include "host/config/config.h"
@@ -75,6 +76,23 @@ Status check_prefixes(const Environment& environment, const FlagValues& values) 
         return {plugin::Code::kInvalid, std::string(wrong).append(" is not a setting; use ").append(right)};
   }
   return {};
+}
+
+// Such a variable may be another program's, so a start says nothing of it.
+void warn_of_near_misses(const Environment& environment, Config* config) {
+  for (const auto& [name, value] : environment) {
+    std::string bare = name;
+    for (char& c : bare) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+    if (bare.starts_with("ETCD_") || bare.starts_with("QUORATE_")) bare.erase(0, bare.find('_') + 1);
+    if (value.empty() || bare == "VERSION") continue;
+    for (const std::string& meant : {"ETCD_" + bare, "QUORATE_" + bare}) {
+      const size_t flag = flag_of_variable(meant);
+      if (flag == kNoFlag || kFlags[flag].type == FlagType::kIgnored || meant == name) continue;
+      config->notices.push_back({Notice::Level::kWarn,
+                                 "a variable is not a setting, but resembles one",
+                                 {{"environment-variable", name}, {"setting", meant}}});
+    }
+  }
 }
 
 // Without values, because one may be a password.
@@ -154,6 +172,7 @@ FlagError read_config(const std::vector<std::string>& arguments, const Environme
   }
   config->plugins_file = config->values.text("plugins");
   config->check_only = config->values.boolean("check-config");
+  if (config->check_only) warn_of_near_misses(environment, config);
   if (status.ok()) status = build_config(config);
   if (status.ok() && config->will_serve) status = check_prefixes(environment, config->values);
   if (status.ok()) status = read_bitnami_variables(environment, config);

@@ -75,7 +75,7 @@ plugin::Status LimitsFile::parse(const Contents& contents) {
   if (!contents.error.empty()) return {plugin::Code::kIo, contents.error};
   if (plugin::Status s = parse_limits(contents.text, path_, &limits_); !s.ok()) return s;
   for (const std::string& warning : std::exchange(limits_.warnings, {}))
-    log_->write(plugin::LogLevel::kWarn, kLimitsCaller, "a table of the limits may match nothing",
+    log_->write(plugin::LogLevel::kWarn, kLimitsCaller, "a table of the limits may be a mistake",
                 json_fields({{"detail", warning}}));
   return {};
 }

@@ -154,6 +154,7 @@ TEST(PluginsToml, AnUnquotedNameIsNamedAndLineEndsDoNotMatter) {
 TEST(EtcdFlags, UnusualValuesAreAcceptedWithAWarning) {
   const std::pair<const char*, const char*> cases[] = {
       {"--max-request-bytes=33554432", "exceeded recommended request limit"},
+      {"--max-request-bytes=16383", "the request limit is in bytes"},
       {"--max-request-bytes=10737418240", "used=134217728"},
       {"--max-txn-ops=4294967296", "used=4294967295"},
       {"--max-learners=4294967296", "used=4294967295"},
@@ -177,6 +178,7 @@ TEST(EtcdFlags, UnusualValuesAreAcceptedWithAWarning) {
     EXPECT_TRUE(has(r.warnings, warning));
   }
   EXPECT_EQ(from_flags({"--max-request-bytes=33554432"}).config.node.max_request_bytes, 33554432u);
+  EXPECT_TRUE(has(from_flags({"--heartbeat-interval=1", "--election-timeout=49"}).warnings, "milliseconds"));
   const Outcome revisions = from_flags({"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"});
   EXPECT_EQ(revisions.error, "");
   EXPECT_TRUE(has(revisions.warnings, "is not a number of revisions"));
