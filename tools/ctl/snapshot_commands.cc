@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include <filesystem>
 
+#include "auth/auth_store.h"
 #include "backup/database.h"
 #include "host/base/machine.h"
 #include "host/base/sha256.h"
@@ -20,6 +21,41 @@ namespace quorate::ctl {
 namespace {
 
 using Append = std::function<void(std::string_view)>;
+
+// What --details adds to each form of `snapshot status`.
+struct SnapshotDetails {
+  std::string text, fields, json;
+};
+
+SnapshotDetails read_details(const std::string& path) {
+  backup::Database database;
+  backup::StateRecords records;
+  plugin::Status status = database.open(host::machine().files, path);
+  if (status.ok()) status = backup::read_state_records(database.bolt(), &records);
+  if (!status.ok()) throw Failure(kError, "cannot read " + go_quote(path) + ": " + status.text());
+
+  SnapshotDetails details;
+  const auto add = [&details](const std::string& name, const std::string& value) {
+    details.text += name + ": " + value + "\n";
+    details.fields += field(name, value);
+  };
+  std::vector<std::string> members, users;
+  for (const backup::Member& member : backup::read_members(database.bolt())) {
+    add("Member", go_quote(member.name + "=" + join(member.peer_urls, ",")));
+    members.push_back(backup::json_of(member));
+  }
+  for (const auto& record : records) {
+    if (!record.first.starts_with(auth::kUserRecord)) continue;
+    const std::string name = record.first.substr(auth::kUserRecord.size());
+    add("User", go_quote(name));
+    users.push_back(json_quote(name));
+  }
+  const std::string has_auth = records.contains(std::string(auth::kEnabledRecord)) ? "true" : "false";
+  add("Authentication", has_auth);
+  details.json = ",\"members\":[" + join(members, ",") + "],\"users\":[" + join(users, ",") +
+                 "],\"authEnabled\":" + has_auth;
+  return details;
+}
 
 // A directory that is removed at the end, also after SIGINT or SIGTERM.
 class ScratchDirectory {
@@ -207,22 +243,24 @@ int snapshot_status(const Arguments& arguments) {
     require_ok(
         quorate::snapshot_status(host::machine().files, host::new_sha256, folder / path.filename(), &status));
   }
+  const SnapshotDetails details =
+      arguments.boolean("details") ? read_details(folder / path.filename()) : SnapshotDetails();
   const std::string hash = std::to_string(status.hash), revision = std::to_string(status.revision),
                     keys = std::to_string(status.total_keys), size = std::to_string(status.total_size);
   const std::vector<Row> rows = {
       {hex(status.hash), revision, keys, format_bytes(status.total_size), status.version}};
   Printer::Forms forms;
-  forms.simple = [&] { return comma_separated(rows); };
+  forms.simple = [&] { return comma_separated(rows) + details.text; };
   forms.table = [&] {
-    return format_table({"HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"}, rows);
+    return format_table({"HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"}, rows) + details.text;
   };
   forms.fields = [&] {
     return field("Hash", hash) + field("Revision", revision) + field("Keys", keys) + field("Size", size) +
-           field("Version", status.version);
+           field("Version", status.version) + details.fields;
   };
   forms.json = [&] {
     return "{\"hash\":" + hash + ",\"revision\":" + revision + ",\"totalKey\":" + keys +
-           ",\"totalSize\":" + size + ",\"version\":" + json_quote(status.version) + "}";
+           ",\"totalSize\":" + size + ",\"version\":" + json_quote(status.version) + details.json + "}";
   };
   printer.show(forms);
   return 0;
