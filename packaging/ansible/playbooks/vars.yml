@@ -9,6 +9,14 @@ quorate_peer_urls: >-
   {{ quorate_layout.members | selectattr('cluster', 'eq', quorate_steps.cluster)
      | rejectattr('host', 'eq', inventory_hostname) | map(attribute='peer_url') | list }}
 quorate_snapshot_notes: "{{ quorate_result.plan.saved | default([]) + quorate_saved.lines | default([]) }}"
+quorate_consents: "{{ (quorate_consent | default('') | string).split(',') | select | list }}"
+# limits.toml is checked by itself. A running member only warns of an invalid file, but would not start with it.
+quorate_limits_change: >-
+  {{ {'old': {'limits': quorate_steps.old_limits, 'plugins': '# the defaults'},
+      'new': {'limits': lookup('ansible.builtin.file', quorate_steps.limits), 'plugins': '# the defaults'},
+      'plugins_file': quorate_files ~ '/plugins.toml'} if quorate_steps.limits else {} }}
+# It has the files of `way_back` during a restart.
+quorate_kept: "/run/{{ quorate_unit }}-previous"
 # A site's inventory may name another user for its own tasks.
 ansible_become_user: root
 quorate_first_start_files:

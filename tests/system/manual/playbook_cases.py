@@ -18,6 +18,7 @@ COLLECTION = Path(__file__).resolve().parents[3] / "packaging/ansible"
 BUILD = Path(sys.argv.pop(1)).resolve()
 sys.path += [str(COLLECTION / "plugins/module_utils"), str(COLLECTION / "plugins")]
 
+from quorate import restore  # noqa: E402
 from quorate.callers import Direct  # noqa: E402
 from quorate.cluster import Cluster, Status  # noqa: E402
 from quorate.env_file import EnvFile  # noqa: E402
@@ -39,6 +40,12 @@ class Case(unittest.TestCase):
         self.variables = {"package": "", "settings": {}, "host_settings": {}, "plugins": ""}
         self.machines = {name: self.installed(name) for name in ("n1", "n2", "n3")}
         self.statuses = {"main": self.healthy("main")}
+        self.of_hosts = {}  # variables that differ from the shared ones
+        # What any file is taken for. None: quoratectl reads it.
+        self.snapshot = {"revision": 1, "totalKey": 0, "users": ["root"], "authEnabled": True,
+                         "members": [{"name": "n1", "peerURLs": [self.layout.members[0].peer_url]}]}
+        read = restore.read_snapshot
+        self.enterContext(mock.patch.object(restore, "read_snapshot", lambda *given: self.snapshot or read(*given)))
 
     def founders(self):
         return "n1=h1", "n2=h2", "n3=h3"
@@ -87,8 +94,8 @@ class Planned(Case):
         def status(asked):
             name = next(one.cluster for one in self.layout.members if one.client_url in asked.endpoints)
             return copy.deepcopy(self.statuses.get(name, Status(error="no answer")))
-        inputs = [{"host": name, **self.variables, "facts": {key: value for key, value in vars(machine).items()
-                                                             if key in Machine.__dataclass_fields__}}
+        inputs = [{"host": name, **self.variables, **self.of_hosts.get(name, {}),
+                   "facts": {key: value for key, value in vars(machine).items() if key in Machine.__dataclass_fields__}}
                   for name, machine in self.machines.items()]
         with mock.patch.object(Cluster, "status", status):
             try:
@@ -97,7 +104,8 @@ class Planned(Case):
                            if cluster_on(layout, one["host"], one["facts"]) and one["facts"]["state"] == "active"]
                 statuses = {name: Status(**self.operations().survey(name, serving)["status"])
                             for name in layout.clusters}
-                return make_plan(layout, inputs, statuses, Request(**request), is_check=True)
+                return make_plan(layout, inputs, statuses, Request(ctl=str(BUILD / "bin/quoratectl"), **request),
+                                 is_check=True)
             except Refusal as refusal:
                 return {"refusals": [str(refusal)]}
 

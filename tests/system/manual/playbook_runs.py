@@ -45,6 +45,9 @@ class Runs(Case):
                        stdout=subprocess.DEVNULL)
         playbooks = os.environ.get("QUORATE_PLAYBOOKS") or self.home / "share/quorate/ansible"
         describe_machines(Path(shutil.copytree(playbooks, self.home / "playbooks")))
+        derived = self.home / "playbooks/vars.yml"
+        derived.write_text(derived.read_text().replace("/etc/quorate", str(self.home)))
+        (self.home / "member").mkdir()
         for name in self.machines:
             machine = self.machines[name] = self.deployed(name, "ETCD_QUOTA_BACKEND_BYTES=32GiB\n")
             machine.unit_values["ETCD_DATA_DIR"] = machine.running_values["ETCD_DATA_DIR"] = str(self.home / "data")

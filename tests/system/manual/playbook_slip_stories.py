@@ -63,7 +63,7 @@ class WrongMachine(Slips):
         leader = re.search(r"(n\d) .* leader", site.check_healthy())[1]
         site.set_variables(quorate_settings={**QUOTA, "ETCD_MAX_TXN_OPS": 256})
         site.set_variables(leader, quorate_host_settings={"ETCD_SNAPSHOT_CONT": 5000})
-        site.fails("ETCD_SNAPSHOT_CONT is not a setting")
+        site.fails("unrecognized environment variable.*ETCD_SNAPSHOT_CONT")
         site.set_variables(leader, quorate_host_settings={"ETCD_HEARTBEAT_INTERVAL": "100ms"})
         site.fails("100ms.* is not a number", DEPLOY + " --check")
         path.write_text(clean)
@@ -252,6 +252,76 @@ class InterruptedRestore(Slips):
         assert lists == [one.sh(f"grep ^ETCD_INITIAL_CLUSTER= {SETTINGS}") for one in self.members]
 
 
+class HarmfulValues(Slips):
+    """The application writes throughout. The backup service shares the machine of n1."""
+
+    STEPS = ["create", "stop_a_member", "stop_its_writes", "stop_the_backup", "change_and_delete", "end",
+             "restore_a_stranger"]
+
+    def prepare(self):
+        super().prepare()
+        self.site.desk.sh("quoratectl setup --backup=10.0.0.1")
+
+    def is_taken_back(self, pattern, settings, command=DEPLOY):
+        def files():
+            return [one.sh(f"ls -l {SETTINGS} | cut -c-10; cat {SETTINGS} /etc/quorate/plugins.toml; ls /run | grep -c "
+                           "previous || :") for one in self.members]
+        site = self.site
+        before = files(), processes(self.members)
+        site.set_variables(quorate_settings={**QUOTA, **settings}, quorate_plugins="# ours\n")
+        site.fails(pattern + ".*It was restarted with its previous settings", command)
+        site.set_variables(quorate_settings=QUOTA, quorate_plugins="")
+        assert files() == before[0] and not any(map(is_locked, self.members))
+        assert sum(old != new for old, new in zip(before[1], processes(self.members))) == 1
+        for machine in self.members:
+            site.admin(f"ETCDCTL_ENDPOINTS=https://{machine.address}:2379 quoratectl put /probe 1")
+        site.changes_nothing()
+
+    def stop_a_member(self):
+        self.is_taken_back("does not serve.*quorate-audit.log", {"QUORATE_AUDIT_LOG": "/var/log/quorate-audit.log"})
+
+    def stop_its_writes(self):
+        """The application loses the writes that it sends to that member meanwhile, but none that was acknowledged."""
+        self.is_taken_back("but not after it.*too large", {"ETCD_MAX_REQUEST_BYTES": 10},
+                           DEPLOY + " -e quorate_consent=warnings")
+        failures = self.site.writer.failures
+        assert all("too large" in str(failure) for failure in failures), failures
+        failures.clear()
+
+    def stop_the_backup(self):
+        site, machine = self.site, self.members[0]
+        before = machine.sh("cat /etc/default/quorate-backup")
+        site.set_variables("quorate-backup", quorate_host_settings={"BACKUP_FLAGS": "--retian=90d"})
+        site.fails("backup service has ended.*retian.*previous settings")
+        assert before == machine.sh("cat /etc/default/quorate-backup")
+        assert machine.unit_property("ActiveState", "quorate-backup") == "active"
+
+    def change_and_delete(self):
+        site = self.site
+        site.set_variables("quorate-backup", quorate_host_settings={
+            "BACKUP_FLAGS": "--to=/var/lib/quorate-backup/new --retain=90d"})
+        site.set_variables("n2", quorate_host_settings={"ETCD_MAX_TXN_OPS": 256})
+        site.play()
+        eventually(lambda: self.members[0].sh("quoratectl backup verify --from /var/lib/quorate-backup/new "
+                                              "--key-file /etc/quorate/backup/backup.key"))
+        site.set_variables("n2", quorate_host_settings={})
+        site.fails("ETCD_MAX_TXN_OPS on n2")
+        site.play(page(DEPLOY + " -e quorate_consent=ETCD_MAX_TXN_OPS"))
+        assert "ETCD_MAX_TXN_OPS=256" not in running_with(self.members[1])
+        assert not any(one.sh("find /run -maxdepth 1 -name 'quorate*-previous'") for one in self.members)
+
+    def restore_a_stranger(self):
+        site, before = self.site, processes(self.members)
+        restore = page(PLAYBOOK + "restore.yml \\\n  -e quorate_snapshot")
+        site.desk.sh("""quorate --data-dir=stranger 2>/dev/null & trap "kill $!" EXIT
+                        until quoratectl snapshot save backup.db; do sleep 1; done""")
+        site.fails("Members: default=.*quorate_consent=main,other-cluster,no-auth", restore)
+        assert before == processes(self.members)
+        site.admin("quoratectl snapshot save backup.db; quoratectl del /app/kept")
+        assert "Authentication is on" in site.play(restore)
+        self.check_kept()
+
+
 class Playground(Slips):
     """For slips by hand. 10.0.0.5, 10.0.0.9 and 10.0.1.1 are spare machines, and 10.0.0.101 is a colleague's."""
 
@@ -269,7 +339,7 @@ class Playground(Slips):
 
 STORIES = {"wrong-machine": WrongMachine, "older-folder": OlderFolder, "two-operators": TwoOperators,
            "interrupted-creation": InterruptedCreation, "interrupted-restore": InterruptedRestore,
-           "playground": Playground}
+           "harmful-values": HarmfulValues, "playground": Playground}
 
 if __name__ == "__main__":
     main(STORIES)

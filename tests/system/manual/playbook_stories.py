@@ -140,17 +140,18 @@ class FirstYears(Story):
         variables = (site.files / "inventory/variables.yml").read_text()
         site.set_variables(quorate_settings={**self.settings, "ETCD_MAX_TXN_OPS": 512})
         site.fails("has ETCD_MAX_TXN_OPS=256, but the inventory has ETCD_MAX_TXN_OPS=512")
-        site.set_variables(quorate_settings={"ETCD_HEARTBEAT_INTERVAL": 900})
+        site.set_variables(quorate_settings={**self.settings, "ETCD_HEARTBEAT_INTERVAL": 900})
         site.fails("would not start.*heartbeat")
         site.set_variables(quorate_settings=self.settings, quorate_plugins='[storage]\nplugin = "storage-lmdb"\n')
         site.fails("would not start.*quorate migrate")
         (site.files / "inventory/variables.yml").write_text(variables)
         limits = site.files / "limits.toml"
         limits.write_text("[[limit]]\nuser = app\n")
-        site.fails("limits.toml was not delivered")
+        site.fails("would not start.*limits.toml:2")
         limits.write_text('[[limit]]\nuser = "app"\nwrites = 900\n')
-        site.set_variables("quorate-backup", quorate_host_settings={"BACKUP_FLAGS": "--retian=3d"})
-        site.fails("backup service has ended.*retian")
+        site.set_variables("quorate-backup", quorate_host_settings={"AWS_SECRET_ACCESS_KEY": "hush-hush",
+                                                                    "BACKUP_FLAGS": "--retian=3d"})
+        site.fails("backup service has ended.*retian.*previous settings")
         assert all("900" in one.sh("cat /etc/quorate/member/limits.toml") for one in self.members)
         (site.files / "inventory/variables.yml").write_text(variables)
         site.play()
@@ -159,8 +160,11 @@ class FirstYears(Story):
     def cure_a_stopped_member(self):
         """The check cannot see that a port needs a privilege."""
         self.site.set_variables("n1", quorate_host_settings={"ETCD_LISTEN_METRICS_URLS": "http://10.0.0.1:22"})
+        self.site.fails("n1 does not serve.*above 1023.*restarted with its previous settings")
+        self.site.check_healthy()
+        self.members[0].sh("systemctl stop quorate")  # a member that is down has no way back
         self.site.fails("n1 does not serve.*above 1023")
-        self.site.set_variables("n1", quorate_host_settings={})
+        self.site.set_variables("n1", quorate_host_settings={"ETCD_LISTEN_METRICS_URLS": "http://10.0.0.1:2381"})
         self.site.play()
 
     def miss_a_machine(self):
@@ -255,7 +259,7 @@ class FirstYears(Story):
         restore, before = page(PLAYBOOK + "restore.yml").replace("=main", "=home"), processes(self.members)
         site.fails("would stop.*quorate_consent=home", restore.replace("-e quorate_consent=home", ""))
         site.fails("no whole number", restore.replace("backup.db", "backup.db -e quorate_bump_revision=1e9"))
-        site.fails("would not start", restore.replace("backup.db", "damaged.db"))
+        site.fails("Correct quorate_snapshot", restore.replace("backup.db", "damaged.db"))
         assert before == processes(self.members)
         site.interrupt(lambda: any(len(old_data(one)) == 2 and has_data(one) for one in self.members), restore)
         site.fails("restore .* is unfinished")

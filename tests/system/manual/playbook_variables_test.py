@@ -25,41 +25,39 @@ class Slips(Runs):
                    CLEAN + '      A: hush-hush\n      B: "{{ vault_secret }}"\n')
 
     def test_an_empty_file(self):
-        self.stops("lose its setting of ETCD_QUOTA_BACKEND_BYTES.*variables.yml is empty", "")
+        self.stops("ETCD_QUOTA_BACKEND_BYTES on n1, n2, n3", "")
 
     def test_a_forgotten_value(self):
-        self.stops("lose its setting.*line 5: ETCD_QUOTA_BACKEND_BYTES has no value", CLEAN.replace(" 32GiB", ""))
+        self.stops("ETCD_QUOTA_BACKEND_BYTES on n1, n2, n3", CLEAN.replace(" 32GiB", ""))
 
     def test_a_setting_that_is_misplaced_misspelt_or_evaluates_to_nothing(self):
-        output = self.stops("lose its setting", HEAD + """  hosts:
-    n1: {settings: {ETCD_QUOTA_BACKEND_BYTES: 32GiB}}
-""")
-        self.assertIn("line 5: settings is not within", output)
-        output = self.stops("lose its setting", HEAD + """  hosts:
+        self.stops("ETCD_QUOTA_BACKEND_BYTES on n1, n2, n3", HEAD + """  hosts:
     n1: {quorate_host_settings: {ECTD_QUOTA_BACKEND_BYTES: 32GiB}}
     n2: {quorate_host_settings: {ETCD_QUOTA_BACKEND_BYTES: "{{ lookup('env', 'NOT_SET') }}"}}
+    n3: {settings: {ETCD_QUOTA_BACKEND_BYTES: 32GiB}}
 """)
-        self.assertRegex(output, "n1: .*and get ECTD_QUOTA_BACKEND_BYTES.*n2: .*a template whose value is empty")
 
     def test_settings_that_the_server_would_ignore_or_refuse(self):
-        output = self.stops("ETCD_SNAPSHOT_CONT is not a setting", CLEAN + """      ETCD_LOG_LEVEL: error
+        self.stops("is not a number of milliseconds", CLEAN + """      ETCD_LOG_LEVEL: error
   hosts:
     n1: {quorate_host_settings: {ETCD_SNAPSHOT_CONT: 5, https_proxy: "http://proxy", QUORATE_OURS: 1}}
     n2: {quorate_host_settings: {MAX_TXN_OPS: 5, LEADER_PRIORITY: 2}}
     n3: {quorate_host_settings: {ETCD_HEARTBEAT_INTERVAL: 100ms}}
 """)
-        for text in ("but ETCD_MAX_TXN_OPS is", "but QUORATE_LEADER_PRIORITY is", "is not a number of milliseconds"):
+        output = self.stops("new warnings", self.file.read_text().replace("100ms", "100"))
+        for text in ("variable=ETCD_SNAPSHOT_CONT", "setting=ETCD_MAX_TXN_OPS", "setting=QUORATE_LEADER_PRIORITY"):
             self.assertIn(text, output)
-        self.assertNotRegex(output, "(proxy|OURS) is not")
+        self.assertNotRegex(output, "variable=(https_proxy|QUORATE_OURS)")
 
     def test_what_stays_allowed(self):
-        """A deleted line, helpers, an override, a revoked member's block, a relative path, and unknown names: one that
-        a member has already, and one that may be for the new package."""
+        """A deleted line with consent, helpers, an override, a revoked member's block, a relative path, and unknown
+        names: one that the members have already, and one that may be for the new package."""
         self.setup("n11=h11")
         self.setup("--revoke=n11")
         (self.home / "bin").rename(self.home / "tools")
         (self.folder / "quorate_0.10.0_amd64.deb").touch()
-        self.machines["n3"].effective["ETCD_OLD"] = self.machines["n3"].block["ETCD_OLD"] = "1"
+        for machine in self.machines.values():
+            machine.effective["ETCD_OLD"] = machine.block["ETCD_OLD"] = machine.running_values["ETCD_OLD"] = "1"
         code, output = self.play(HEAD + """    quorate_version: 0.10.0
     quorate_packages: {deb: "quorate_{{ quorate_version }}_amd64.deb"}
     quorate_ctl: tools/quoratectl
@@ -67,7 +65,7 @@ class Slips(Runs):
   hosts:
     n1: {quorate_package: "{{ quorate_packages.deb }}", quorate_host_settings: {ETCD_NEWER: 1}}
     n11: {quorate_host_settings: {ETCD_QUOTA_BACKEND_BYTES: 1GiB}}
-""", "-e", '{"quorate_settings": {"ETCD_OLD": 2}}')
+""", "-e", '{"quorate_settings": {"ETCD_OLD": 2}}', "-e", "quorate_consent=ETCD_QUOTA_BACKEND_BYTES")
         self.assertEqual(code, 0, output)
         self.assertEqual(output.count("ETCD_QUOTA_BACKEND_BYTES=8GiB (was 32GiB)"), 3, output)
         self.assertIn("version 0.10.0 (was 0.8.0), ETCD_NEWER=1 (was not set)", output)
@@ -80,7 +78,8 @@ class Texts(unittest.TestCase):
         from action.quorate_variables import VariablesFile
         file = VariablesFile(Path("variables.yml"), text if isinstance(text, bytes) else text.encode())
         file.check_names({})
-        return [doubt for doubt in file.doubts(self.GROUPS, {"n1", "n2"}) if not doubt.get("is_quiet")]
+        file.check_blocks(self.GROUPS, {"n1", "n2"}, "")
+        return file
 
     def test_each_slip_is_refused_with_its_line(self):
         hosts = "  hosts:\n    %s:\n      quorate_host_settings: {A: 1}\n"
@@ -108,16 +107,20 @@ class Texts(unittest.TestCase):
                      CLEAN + "    quorate_tls: !vault |\n      00\n", json.dumps({"all": {"vars": {}}}, indent="\t"),
                      anchors + "    quorate_settings: {<<: [*common, *more], A: 2}\n"):
             with self.subTest(text):
-                self.assertEqual(self.read(text), [])
+                self.read(text)
 
-    def test_the_block_of_a_future_member_casts_doubt_only_on_its_own_settings(self):
-        for host in ("n3", "s1", "n10"):
-            [doubt] = self.read(CLEAN + f"  hosts:\n    {host}:\n      quorate_host_settings: {{A: 1}}\n")
-            self.assertEqual(doubt["names"], ["A"])
+    def test_a_block_is_judged_only_if_it_has_our_variables_and_setups_names_are_known(self):
+        file = self.read(CLEAN + "  hosts:\n    web: {port: 80}\n    n[1:2]: {quorate_host_settings: {A: 1}}\n"
+                                 "    n2: {quorate_host_settings: {B: 1}}\n")
+        file.check_blocks(self.GROUPS, None, "")
+        self.assertRaisesRegex(Exception, "consent=a,n2 ", file.check_blocks, self.GROUPS, {"n1"}, "a")
 
-    def test_the_members_map_in_the_backups_block_casts_doubt(self):
-        doubts = self.read(CLEAN + "  hosts:\n    quorate-backup:\n      quorate_settings: {A: 1}\n")
-        self.assertIn("the backup service does not read", doubts[0]["reason"])
+    def test_the_members_map_under_a_host_must_hide_nothing_and_be_read(self):
+        file = self.read(CLEAN + "  hosts:\n    n1: {quorate_settings: {ETCD_QUOTA_BACKEND_BYTES: 1GiB, A: 1}}\n")
+        variables = {"groups": self.GROUPS, "quorate_settings": {}}
+        file.check_reach("n1", variables)
+        file = type(file)(Path("variables.yml"), b"all: {hosts: {quorate-backup: {quorate_settings: {A: 1}}}}")
+        self.assertRaisesRegex(Exception, "backup service does not read", file.check_reach, "quorate-backup", variables)
 
     def test_a_sites_own_variables_may_resemble_ours(self):
         from action.quorate_variables import VariablesFile

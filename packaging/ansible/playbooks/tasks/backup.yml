@@ -11,6 +11,9 @@
   delegate_to: "{{ quorate_result.plan.callers[quorate_layout.primary] | default(inventory_hostname) }}"
   when: quorate_steps.first_files | length > 0
 
+- name: Keep a way back
+  ansible.builtin.import_tasks: keep.yml
+
 - name: Install the settings
   ansible.builtin.import_tasks: update.yml
 
@@ -32,6 +35,10 @@
       register: quorate_log
       changed_when: false
     - name: Stop at a backup service that has ended
-      ansible.builtin.fail:
-        msg: >-
+      ansible.builtin.include_tasks: go_back.yml
+      vars:
+        quorate_trouble: >-
           The backup service has ended. Correct the cause, and repeat the run. Its log has: {{ quorate_log.stdout }}
+
+- name: Give up the way back
+  ansible.builtin.import_tasks: forget.yml

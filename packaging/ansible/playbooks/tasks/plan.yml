@@ -7,12 +7,22 @@
     backup_host: "{{ (quorate_layout.backup or {}).host | default('') }}"
   register: quorate_variables_checked
 
+- name: Stop at the argument of another playbook # noqa: run-once[task]
+  ansible.builtin.fail:
+    msg: "This playbook would ignore quorate_{{ item.0 }}, which is for {{ item.1 }}.yml. Nothing was changed."
+  loop: [[remove, remove], [replace, replace], [snapshot, restore], [give_up, restore]]
+  when:
+    - lookup('ansible.builtin.vars', 'quorate_' ~ item.0, default='') | default('', true) | string != ''
+    - quorate_request[item.0] | default('') | string == ''
+  run_once: true
+
 - name: Lock and inspect the machines
   quorate_facts:
     unit: "{{ quorate_unit }}"
     folder: "{{ quorate_files }}"
     consent: "{{ quorate_consent | default('') }}"
     wanted:
+      address: "{{ ansible_host | default('') }}"
       package: "{{ quorate_package | default('') }}"
       settings: "{{ {} if quorate_is_backup | bool else quorate_settings | default({}) }}"
       host_settings: "{{ quorate_host_settings | default({}) }}"
@@ -43,16 +53,11 @@
   when: quorate_steps.words | length > 0
   changed_when: ansible_check_mode
 
-- name: Check the new settings of all members
-  quorate_check:
-    request: "{{ quorate_steps.early_check | to_json | b64encode }}"
-  register: quorate_checked
-  when: quorate_steps.early_check | length > 0
-
-- name: Stop at what a member would refuse
-  ansible.builtin.include_tasks: fail.yml
+# A restore checks the limits once it has brought its package.
+- name: Check the new settings and limits of all members
+  ansible.builtin.import_tasks: check.yml
   vars:
-    quorate_cause: >-
-      {{ quorate_steps.name }} would not start as intended: {{ quorate_checked.error }}.
-      Nothing was changed. Correct that in variables.yml, and repeat the run.
-  when: quorate_checked.error | default('') | length > 0
+    quorate_changes:
+      - "{{ quorate_steps.early_check }}"
+      - "{{ {} if quorate_steps.first_files or quorate_result.plan.restore else quorate_limits_change }}"
+    quorate_unchanged: Nothing was changed.

@@ -23,9 +23,16 @@
   vars:
     quorate_batch: "{{ quorate_steps.first_files }}"
 
-- name: Install the member's first limits
-  ansible.builtin.include_tasks: limits.yml
+- name: Give the member its first limits
   when: quorate_steps.first_files | length > 0 or quorate_result.plan.restore | length > 0
+  block:
+    - name: Check the limits
+      ansible.builtin.include_tasks: check.yml
+      vars:
+        quorate_changes: ["{{ quorate_limits_change }}"]
+        quorate_unchanged: Its settings and data are unchanged.
+    - name: Install the limits
+      ansible.builtin.include_tasks: limits.yml
 
 - name: Give the member its directories
   ansible.builtin.include_tasks: directories.yml
@@ -55,18 +62,7 @@
   diff: false
 
 - name: Check the new settings
-  quorate_check:
-    request: >-
-      {{ quorate_steps | dict2items
-         | selectattr('key', 'in', ['environment', 'new_names', 'first_start', 'plugins', 'plugins_file'])
-         | items2dict | to_json | b64encode }}
-  register: quorate_checked
-  when: not quorate_is_backup | bool
-
-- name: Stop at what the member would refuse
-  ansible.builtin.include_tasks: fail.yml
+  ansible.builtin.import_tasks: check.yml
   vars:
-    quorate_cause: >-
-      {{ quorate_steps.name }} would not start: {{ quorate_checked.error }}.
-      Its settings and data are unchanged. Correct that, and repeat the run.
-  when: quorate_checked.error | default('') | length > 0
+    quorate_changes: ["{{ quorate_steps.check }}"]
+    quorate_unchanged: Its settings and data are unchanged.

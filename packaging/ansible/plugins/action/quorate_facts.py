@@ -19,8 +19,7 @@ class ActionModule(Action):
     def act(self, arguments: dict[str, Any]) -> dict[str, Any]:
         host, checked = str(self.variables["inventory_hostname"]), self.checked
         found = {"host": plain(host), "error": "", "has_lock": False, "lock_holder": {}, "facts": {}, "cluster": "",
-                 "is_serving": False, "can_call": False, "doubts": checked["doubts"],
-                 "is_ssh_only": checked["is_ssh_only"], **arguments["wanted"]}
+                 "is_serving": False, "can_call": False, "is_ssh_only": checked["is_ssh_only"], **arguments["wanted"]}
         try:
             layout = self.read_layout()
             if host not in (service.host for service in layout.services):

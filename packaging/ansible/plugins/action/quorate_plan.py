@@ -28,6 +28,6 @@ class ActionModule(Action):
     def _plan(self, arguments: dict[str, Any]) -> dict[str, Any]:
         layout, surveys = self.read_layout(), plain(self.variables["quorate_surveys"]["results"])
         statuses = {name: best_status([one for one in surveys if one["item"][0] == name]) for name in layout.clusters}
-        request = Request(**{name: str(value) for name, value in arguments["request"].items()})
+        request = Request(ctl=self.checked["program"], **{key: str(one) for key, one in arguments["request"].items()})
         plan = make_plan(layout, self.read_inputs(), statuses, request, self._task.check_mode)
         return {**plan, "errors": arguments.get("errors") or plan["errors"]}

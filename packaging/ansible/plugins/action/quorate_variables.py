@@ -2,10 +2,6 @@
 
 Ansible only warns of an inventory that it cannot read, and the settings in it would then count as deleted. This runs
 within Ansible, which alone has the vault's password and the variables that are in force. No message has a value.
-
-Among its results are `doubts`: what may be a slip, and stops a run only if that would lose a setting. Each has a
-`reason`, and the `names` of the settings that it concerns, or null for all. One that `is_quiet` is probably no slip, so
-a run that goes on does not show it.
 """
 from __future__ import annotations
 
@@ -28,7 +24,6 @@ _LASTING = (*_MAPS, "quorate_plugins", "quorate_package", "quorate_timeout", "qu
             "quorate_upgrade_snapshots")
 _OURS = (*_LASTING, "quorate_create", "quorate_replace", "quorate_consent", "quorate_snapshot",
          "quorate_bump_revision", "quorate_give_up", "quorate_remove")
-_PLUGINS_DIGEST = "PLAYBOOK_PLUGINS_SHA256"  # as in module_utils/quorate/settings.py
 _BACKUP_HOST = "quorate-backup"
 _INDENT = "Check its spelling and its indentation."
 
@@ -54,15 +49,6 @@ def meant_variable(name: str) -> str:
         limit = 2 if ours in _LASTING and ours != "quorate_ctl" else 1
         if abs(len(name) - len(ours)) <= limit and distance(name.lower().replace("-", "_"), ours) <= limit:
             return ours
-    return ""
-
-
-def meant_host(name: str, hosts: Iterable[str]) -> str:
-    """Likewise. A name that only counts on, as n4 does after n3, may be that of a future member."""
-    for host in hosts:
-        counts_on = name[:-1] == host[:-1] and name[-1].isdigit() == host[-1].isdigit() and name.lower() != host.lower()
-        if f"quorate-{name}" == host or (distance(name.lower(), host.lower()) <= 1 and not counts_on):
-            return host
     return ""
 
 
@@ -131,8 +117,7 @@ class VariablesFile:
         self._shared: set[yaml.Node] = set()  # the nodes that have an alias
         self._nodes: set[yaml.Node] = set()
         root = parse(path, content)
-        self._is_empty = root is None or _is_null(root)
-        if root is None or self._is_empty:
+        if root is None or _is_null(root):
             return
         for node in _walk(root):
             (self._shared if node in self._nodes else self._nodes).add(node)
@@ -205,50 +190,36 @@ class VariablesFile:
     def check_reach(self, host: str, variables: Mapping[str, Any]) -> None:
         """It asks only that each name is set, because -e or another inventory may override its value."""
         groups = variables["groups"]
-        for one in self._definitions:
-            applies = one.host == host if one.host else host in groups.get(one.group, [host])
-            if applies and one.key.value in _OURS and one.key.value not in variables:
+        own = [one for one in self._definitions
+               if (one.host == host if one.host else host in groups.get(one.group, [host]))]
+        shared = {key.value for one in own if not one.host and one.key.value == "quorate_settings"
+                  for key, _ in _pairs(one.value)}
+        for one in own:
+            if one.key.value in _OURS and one.key.value not in variables:
                 raise Slip(f"{self._at(one.key)}: Ansible has not read {one.key.value}. Name the whole folder, as in "
                            f"-i {self._path.parent}, and see Ansible's warnings above.")
+            if one.host and one.key.value == "quorate_settings" and isinstance(one.value, yaml.MappingNode):
+                if host == _BACKUP_HOST:
+                    raise Slip(f"{self._at(one.key)}: the backup service does not read {_MAPS[0]}. Write {_MAPS[1]}.")
+                if hidden := shared - {key.value for key, _ in _pairs(one.value)}:
+                    raise Slip(f"{self._at(one.key)}: under a host, {_MAPS[0]} hides the shared "
+                               f"{', '.join(sorted(hidden))}. Write {_MAPS[1]}, which adds to them.")
 
-    def doubts(self, groups: Mapping[str, list[str]], recorded: set[str] | None) -> list[dict[str, Any]]:
+    def check_blocks(self, groups: Mapping[str, list[str]], recorded: set[str] | None, consent: str) -> None:
         """`recorded` has all names that `setup` has ever had, also the revoked ones. None: they are unknown."""
-        if self._is_empty:
-            return [{"reason": f"{self._path} is empty or missing. Put it back, or write `all:` into it if you have no "
-                               "variables there.", "names": None}]
-        found: list[dict[str, Any]] = [
-            {"reason": f"{self._at(key)}: {key.value} has no value. Give it one, or write null to leave it out.",
-             "names": [key.value]}
-            for one in self._definitions if one.key.value in _MAPS
-            for key, value in _pairs(one.value) if _is_null(value) and not value.value]
         for one in self._definitions:
-            name, place = one.key.value, self._at(one.key)
-            if name == "quorate_settings" and one.host == _BACKUP_HOST:
-                found.append({"reason": f"{place}: the backup service does not read {name}. Write {_MAPS[1]}.",
-                              "names": [key.value for key, _ in _pairs(one.value)]})
-            if name not in _OURS and one.value not in self._shared:
-                found.append({"reason": f"{place}: {name} is not within {' or '.join(_MAPS)}. {_INDENT} If that "
-                                        "is intended, delete it for one run.", "is_quiet": True,
-                              "names": [name, *(key.value for key, _ in _pairs(one.value))]})
-            if name not in _LASTING or not self._reaches_nobody(one, groups, recorded or set()):
+            name = one.host or one.group
+            is_pattern = re.search(r"[\[:]", name)  # as in n[1:3]
+            is_known = recorded is None or is_pattern or recorded & {name, name.lstrip("_").replace("%", ":")}
+            if one.key.value not in _LASTING or (is_known if one.host else groups.get(name)):
                 continue
-            meant = meant_host(one.host, groups["quorate"]) if one.host else meant_host(one.group, ["all", "quorate"])
-            if meant and not one.host:
-                raise Slip(f"{place}: {name} is for the group {one.group}, which has no hosts. Write {meant}.")
-            names = [_PLUGINS_DIGEST] if name == "quorate_plugins" else [key.value for key, _ in _pairs(one.value)]
-            is_template = name in _MAPS and isinstance(one.value, yaml.ScalarNode) and not _is_null(one.value)
-            found.append({"reason": f"{place}: {name} has no effect, because {one.host or one.group} names no machine "
-                                    f"of the cluster. Correct that name{f', perhaps to {meant}' if meant else ''}, or "
-                                    "delete its block.",
-                          "names": None if is_template else names})
-        return found
-
-    @staticmethod
-    def _reaches_nobody(one: Definition, groups: Mapping[str, list[str]], recorded: set[str]) -> bool:
-        if not one.host:
-            return not groups.get(one.group)
-        is_pattern = re.search(r"[\[:]", one.host)  # as in n[1:3]
-        return not (is_pattern or one.host in groups["quorate"] or one.host.lstrip("_").replace("%", ":") in recorded)
+            cause = f"{self._at(one.key)}: {one.key.value} has no effect, because {name} names none of our machines."
+            for meant in () if one.host else ("all", "quorate"):
+                if distance(name.lower(), meant) <= 1:
+                    raise Slip(f"{cause} Write {meant}.")
+            if name not in consent.split(","):
+                raise Slip(f"{cause} Correct that name, or delete its block. If it is for a future member, add "
+                           f"-e quorate_consent={','.join(filter(None, [consent, name]))} to go on.")
 
 
 def recorded_names(folder: Path) -> set[str] | None:
@@ -295,19 +266,14 @@ class ActionModule(ActionBase):
                 parse(other, self._read(other))
             file.check_names(task_vars)
             file.check_reach(task_vars["inventory_hostname"], task_vars)
-            doubts = file.doubts(task_vars["groups"], recorded_names(folder))
             values = {name: self._evaluate(path, name, task_vars[name]) for name in _OURS
                       if name in task_vars and not (is_backup and name in _OF_MEMBERS)}
-            doubts += [{"reason": f"{key} in {name} is a template whose value is empty. Give the run what it needs, "
-                                  "or write null to leave it out.", "names": [key]}
-                       for name in _MAPS if name in values and isinstance(task_vars[name], dict)
-                       for key, value in task_vars[name].items()
-                       if any(_templates(value)) and self._evaluate(path, key, value) in ("", "None")]
+            file.check_blocks(task_vars["groups"], recorded_names(folder), values.get("quorate_consent", ""))
             options = read_options(values)
         except Slip as slip:
             return {"failed": True, "msg": f"{slip} Nothing was changed."}
         starts = [Path(task_vars["playbook_dir"]), folder, Path.cwd()]
-        return {"changed": False, "doubts": doubts, "folder": str(folder), **options,
+        return {"changed": False, "folder": str(folder), **options,
                 "program": find_program(values.get("quorate_ctl", "quoratectl"), starts)}
 
     def _read(self, path: Path) -> bytes:

@@ -13,8 +13,8 @@ options:
     description: The step.
     type: str
     required: true
-    choices: [survey, add_user, save_seed, save_snapshot, await_turn, add_member, promote, remove_member,
-              begin_restore, forget_restore, report]
+    choices: [survey, add_user, save_seed, save_snapshot, await_turn, try_write, add_member, promote,
+              remove_member, begin_restore, forget_restore, report]
   arguments:
     description: The arguments of the method of that name in C(module_utils/quorate/operations.py).
     type: dict

@@ -36,7 +36,7 @@ options:
     type: str
     required: true
   wanted:
-    description: The host's C(package), C(settings), C(host_settings) and C(plugins), for the plan.
+    description: The host's C(address), C(package), C(settings), C(host_settings) and C(plugins), for the plan.
     type: dict
     required: true
 """

@@ -33,7 +33,4 @@ seconds:
 is_ssh_only:
   description: The value of C(quorate_ssh_only).
   type: bool
-doubts:
-  description: Possible slips, which stop a run only if it would lose a setting.
-  type: list
 """

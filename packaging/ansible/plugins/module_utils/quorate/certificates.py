@@ -6,6 +6,7 @@ has taken several stages of `setup --change-ca` at once. A CA that someone else 
 """
 from __future__ import annotations
 
+import os
 import re
 import time
 from dataclasses import dataclass, field
@@ -70,21 +71,26 @@ def _validity(certificate: Any) -> list[float]:
 
 
 def read_authorities(folder: Path) -> set[Any]:
-    """The names of all CAs that `setup` has ever made for this folder."""
-    return {one.subject for path in folder.glob("ca/*.crt") for one in _certificates(path.read_text()).values()}
+    """The names of all CAs that `setup` has ever used, unless the operator encrypts them or keeps them elsewhere."""
+    return {one.subject for path in folder.glob("ca/*.crt") if os.access(path, os.R_OK)
+            for one in _certificates(path.read_text(errors="replace")).values()}
 
 
 class Comparison:
     """Of one service. Unless it `is_installed`, the machine's files are not this service's, and count for nothing."""
 
     def __init__(self, folder: dict[str, bytes], machine: Machine, is_installed: bool, authorities: set[Any],
-                 known_serials: set[int] | None) -> None:
+                 token: str, known_serials: set[int] | None) -> None:
         """With `known_serials`, the revocation of any other certificate may be dropped."""
         self._known_serials = known_serials
-        self._folder, self._machine, self._authorities = folder, machine, authorities
+        self._folder, self._machine = folder, machine
         self._wanted = {name: content.decode(errors="replace") for name, content in folder.items()
                         if name.endswith((".crt", ".crl"))}
         self._present = machine.public_texts if is_installed else {}
+        # A CA that `setup` has made has the folder's token in its name.
+        certificates = _certificates("".join([*self._wanted.values(), *self._present.values()])).values()
+        self._authorities = authorities | {one.issuer for one in certificates
+                                           if token and f" {token}" in one.issuer.rfc4514_string()}
         self._delivery = Delivery()
 
     def plan(self) -> Delivery:

@@ -1,4 +1,4 @@
-"""Asks the installed server whether it would start with settings that are not installed yet. It changes nothing."""
+"""Asks the installed server what it makes of settings that are not installed yet. It changes nothing."""
 from __future__ import annotations
 
 import contextlib
@@ -7,14 +7,18 @@ import os
 import re
 import subprocess
 import tempfile
+from typing import Any, NamedTuple
 
 # /tmp is often too small for a rehearsal.
 _BASE = {"PATH": "/usr/local/bin:/usr/bin", "TMPDIR": "/var/tmp"}
+_ALL_WARNINGS = {"ETCD_LOG_LEVEL": "warn", "ETCD_LOG_FORMAT": "json"}
+_FULL_PERCENT = 85  # from which `quoratectl status` warns
 
 
-def _run(flag: str, environment: dict[str, str]) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(["quorate", flag], env={**_BASE, **environment}, cwd="/", stdin=subprocess.DEVNULL,
-                          capture_output=True, text=True, errors="replace", check=False)
+class Verdict(NamedTuple):
+    error: str
+    warnings: dict[str, str]  # each by its text without line numbers
+    quota: float  # 0: unknown
 
 
 def _reason_of(log: str) -> str:
@@ -25,62 +29,58 @@ def _reason_of(log: str) -> str:
     return last
 
 
-def _variables_of_flags() -> dict[str, str]:
-    """By their names without the prefix."""
-    found, prefix = {}, "ETCD_"
-    for section, flag in re.findall(r"^(?:(\S.*):$|  --([\w-]+) ')", _run("--help", {}).stdout, re.M):
-        if section:
-            prefix = "QUORATE_" if section == "Quorate" else "ETCD_"
-        elif flag != "version":
-            bare = flag.upper().replace("-", "_")
-            found[bare] = prefix + bare
+def _warnings_of(log: str) -> dict[str, str]:
+    found = {}
+    for line in log.splitlines():
+        with contextlib.suppress(ValueError, TypeError, KeyError):
+            if (entry := json.loads(line))["level"] == "warn":
+                fields = [f"{key}={entry[key]}" for key in entry if key not in ("level", "ts", "caller", "msg")]
+                text = entry["msg"] + (f" ({', '.join(fields)})" if fields else "")
+                found[re.sub(r"\.toml(:\d+)+", ".toml", text)] = text
     return found
 
 
-def check_names(names: list[str]) -> str:
-    """Any other name may be for a plugin or a library, as https_proxy is."""
-    if not names:
-        return ""
-    variables = _variables_of_flags()
-    # A run of its own, because the member's log level may hide the warning. An empty value sets nothing.
-    log = _run("--check-config", {name: "" for name in names if name.startswith("ETCD_")}).stderr
-    unknown = re.findall(r'"unrecognized environment variable","environment-variable":"(\w+)"', log)
-    errors = []
-    for name in names:
-        meant = variables.get(re.sub("^(ETCD|QUORATE)_", "", name.upper()), name)
-        if meant != name:
-            errors.append(f"{name} is not a setting, but {meant} is")
-        elif name in unknown:
-            errors.append(f"{name} is not a setting of this version (docs/reference/flags.md lists them)")
-    return "; ".join(errors)
-
-
-def check_start(values: dict[str, str], first_start: dict[str, str], plugins_file: str, plugins: str = "",
-                limits: str = "") -> str:
-    """`plugins` and `limits` are the texts of new files. A `first_start` is rehearsed in empty directories."""
-    environment = {**values, **first_start, "ETCD_LOG_OUTPUTS": "stderr"}
-    if os.path.exists(plugins_file):
+def _ask(settings: dict[str, Any], overrides: dict[str, str], plugins_file: str) -> Verdict:
+    """`settings` has any of an `environment`, and the texts of `plugins` and `limits`."""
+    environment = {**_BASE, **settings.get("environment", {}), **overrides, "ETCD_LOG_OUTPUTS": "stderr"}
+    if os.path.exists(plugins_file) and not environment.get("QUORATE_PLUGINS"):
         environment["QUORATE_PLUGINS"] = plugins_file
-    for name in ("ETCD_DATA_DIR", "ETCD_WAL_DIR"):
-        if first_start and environment.get(name):
-            environment[name] = os.path.join(environment[name], "rehearsal")
-
+    shown = {}
     with contextlib.ExitStack() as stack:
-        for text, name in ((plugins, "QUORATE_PLUGINS"), (limits, "QUORATE_LIMITS_FILE")):
-            if text:
+        for key, name, file in (("plugins", "QUORATE_PLUGINS", plugins_file),
+                                ("limits", "QUORATE_LIMITS_FILE", "limits.toml")):
+            if settings.get(key):
                 # Relative paths in plugins.toml start at its directory, which must also pass the loader's checks.
                 candidate = stack.enter_context(tempfile.NamedTemporaryFile(dir=os.path.dirname(plugins_file)))
-                candidate.write(text.encode())
+                candidate.write(settings[key].encode())
                 candidate.flush()
-                environment[name] = candidate.name
-        ended = _run("--check-config", environment)
-    reason = _reason_of(ended.stderr).replace(environment.get("QUORATE_PLUGINS", plugins_file), plugins_file)
-    return reason if ended.returncode != 0 else ""
+                environment[name], shown[candidate.name] = candidate.name, file
+        ended = subprocess.run(["quorate", "--check-config"], env=environment, cwd="/", stdin=subprocess.DEVNULL,
+                               capture_output=True, text=True, errors="replace", check=False)
+    log = ended.stderr
+    for path, file in shown.items():
+        log = log.replace(path, file)
+    quota = int("".join(re.findall(r'^quota-backend-bytes: "(-?\d+)"', ended.stdout, re.M)) or 0)
+    return Verdict(_reason_of(log) if ended.returncode else "", _warnings_of(log), float("inf") if quota < 0 else quota)
 
 
-def check_change(present: dict[str, str], values: dict[str, str], plugins_file: str, plugins: str,
-                 awaits_files: bool) -> str:
-    """Reports only an error that the change brings. The run may cure another, as by delivering a certificate."""
-    error = check_start(values, {}, plugins_file, plugins)
-    before = check_start(present, {}, plugins_file) if error else ""
-    return "" if before and (awaits_files or before == error) else error
+def check_change(old: dict[str, Any], new: dict[str, Any], plugins_file: str, first_start: dict[str, str] | None = None,
+                 used_bytes: int = 0, is_early: bool = False, awaits_files: bool = False) -> tuple[str, list[str]]:
+    """Returns why the member would not start with the `new` settings, or else the warnings that the `old` ones lack.
+
+    A `first_start` is rehearsed in empty directories. A check that `is_early` reports only an error that the change
+    brings, because the run may cure another, as by delivering a certificate.
+    """
+    rehearsal = {name: os.path.join(new["environment"][name], "rehearsal") for name in ("ETCD_DATA_DIR", "ETCD_WAL_DIR")
+                 if first_start and new["environment"].get(name)}
+    error = _ask(new, {**(first_start or {}), **rehearsal}, plugins_file).error
+    if old == new or (error and not is_early):
+        return "" if is_early else error, []
+    # Without the rehearsal, which has warnings of its own.
+    before, after = (_ask(settings, _ALL_WARNINGS, plugins_file) for settings in (old, new))
+    if error and not (before.error and (awaits_files or before.error == after.error)):
+        return error, []
+    warnings = [text for key, text in after.warnings.items() if key not in before.warnings]
+    if 0 < after.quota < before.quota and 100 * used_bytes >= _FULL_PERCENT * after.quota:
+        warnings.append(f"the quota falls to {after.quota} bytes, and the data takes {used_bytes} already")
+    return "", warnings

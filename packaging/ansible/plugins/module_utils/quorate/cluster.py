@@ -31,6 +31,11 @@ class Status:
     closed: dict[str, str] = field(default_factory=dict)
     is_closed: bool = False  # that holds for all such members, so nothing is known of the cluster
     place: str = "here"  # from which it was asked
+    lacks_auth: bool = False  # it has said so
+
+    @property
+    def used_bytes(self) -> int:
+        return max((listed.get("usedBytes") or 0 for listed in self.members), default=0)
 
     @property
     def lacks_leader(self) -> bool:
@@ -140,6 +145,8 @@ class Cluster:
         status.closed = {member.name: error for member in running if not status.is_up(member.name)
                          and (error := self._caller.connection_error(member.client_url))}
         status.is_closed = not status.members and 0 < len(running) == len(status.closed)
+        auth = self.attempt("auth", "status", "-w", "json").stdout if status.has_quorum else ""
+        status.lacks_auth = auth.startswith("{") and not json.loads(auth).get("enabled")
         return status
 
     def save_snapshot(self, path: Path, space: int = 0, seconds: float | None = None) -> None:

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 from .cluster import Status
 from .host import BACKUP_KEY, Host
+from .identity import find_conflict
 from .layout import Service
 from .machine import SNAPSHOT_FILE
 from .plan import MEMBER_LIST, STATE, Plan, names_of
@@ -89,6 +90,7 @@ def _plan_backup(plan: Plan, host: Host) -> None:
         return
     if host.machine.state != "active" or host.steps.needs_restart:
         _start(host)
+        host.plan_way_back()
         plan.turns.append(host.service.host)
     else:
         _keep_running(host)
@@ -223,7 +225,8 @@ class ClusterPlanner:
             host.steps.awaits_start = will_serve
         if self._status.is_closed:
             return plan.failures.append(plan.why_closed(self._name))
-        if lost:
+        # On another member's machine, nothing was lost.
+        if lost and not any(find_conflict(plan, plan.hosts[member]) for member in lost):
             self._explain_loss(lost)
         if will_serve:
             plan.clusters.append(self._name)
@@ -322,6 +325,7 @@ class ClusterPlanner:
                 held.append(host.service)
             else:
                 host.steps.action = "restart"
+                host.plan_way_back()
                 host.steps.words.append("restart in its turn, with " + ", ".join(host.reasons_to_restart))
                 plan.turns.append(host.service.host)
         if held:

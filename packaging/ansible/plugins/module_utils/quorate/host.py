@@ -1,7 +1,6 @@
 """Compares one machine with what the inventory wants there. It knows nothing of the cluster's state."""
 from __future__ import annotations
 
-import difflib
 import re
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -9,7 +8,7 @@ from typing import Any, Mapping
 
 from . import settings
 from .certificates import Comparison, Delivery
-from .env_file import EnvFile
+from .env_file import INITIAL, EnvFile
 from .layout import Layout, Service
 from .limits import changed_lines, limits_of
 from .machine import DEFAULT_DATA_DIR, LIMITS_FILE, LIMITS_RECORD, Machine, digest, has_settings
@@ -21,6 +20,7 @@ _FIRST_WITH_ROLES = [0, 11]
 # A machine's own copy wins: a backup is lost with its key.
 _ROOT_PASSWORD = "root-password"
 BACKUP_KEY = "backup.key"
+_ADVERTISED, _PEER_URL = "ETCD_ADVERTISE_CLIENT_URLS", "ETCD_INITIAL_ADVERTISE_PEER_URLS"
 _PASSWORD_VARIABLE, _PASSWORD_PATH = "ETCD_ROOT_PASSWORD_FILE", f"/etc/quorate/member/{_ROOT_PASSWORD}"
 
 
@@ -45,11 +45,12 @@ class Steps:
     retire: list[dict[str, str]] = field(default_factory=list)
     first_files: list[dict[str, str]] = field(default_factory=list)  # all of them, for a new installation
     limits: str = ""  # the path of a new limits.toml
+    old_limits: str = ""  # the text whose warnings are known
     limits_record: str = ""  # the new text of LIMITS_RECORD
     ends_founding: bool = False  # ETCD_INITIAL_CLUSTER_STATE becomes "existing"
     has_leftovers: bool = False  # of a first start
     folder_record: str = ""  # the new text of FOLDER_RECORD
-    early_check: dict[str, Any] = field(default_factory=dict)  # the arguments of quorate_check, before any change
+    early_check: dict[str, Any] = field(default_factory=dict)  # the arguments of check_change(), before any change
 
     package: str = ""
     package_kind: str = ""
@@ -62,7 +63,8 @@ class Steps:
     block: dict[str, str] = field(default_factory=dict)
     absorbed: list[str] = field(default_factory=list)
     environment: dict[str, str] = field(default_factory=dict)
-    new_names: list[str] = field(default_factory=list)  # of the operator's settings that no member has yet
+    check: dict[str, Any] = field(default_factory=dict)  # the same as `early_check`, for its turn
+    way_back: list[str] = field(default_factory=list)  # the files that are put back if the restart goes wrong
 
     stops_first: bool = False
     aside: str = ""  # the name of the folder for its old data
@@ -80,13 +82,14 @@ class Steps:
 
 class Host:
     def __init__(self, layout: Layout, service: Service, inputs: dict[str, Any]) -> None:
-        """`inputs` has the machine's `facts`, and the operator's `package`, `settings`, `plugins` and `doubts`."""
+        """`inputs` has the machine's `facts`, and the operator's `address`, `package`, `settings` and `plugins`."""
         self.service, self.machine = service, Machine(**inputs["facts"])
         self.steps = Steps(service.name, service.cluster)
         self.reasons_to_restart: list[str] = []
         self.is_downgrade = False
         self.new_version = ""  # empty: the service keeps its version
-        self.variable_names: list[str] = []  # of the operator's settings
+        self.losses: list[str] = []  # the names of the settings that it would lose
+        self.address = str(inputs.get("address") or service.address)  # to which Ansible connects
         self._layout, self._inputs = layout, inputs
         self._folder = layout.read_folder(service)
         # A standby copies its users from its source. Releases up to 0.10.0 gave its members the password anyway.
@@ -115,7 +118,8 @@ class Host:
         return not self.machine.runs_old_program and all(_numbers_of(one) >= _FIRST_WITH_ROLES for one in versions)
 
     def compare_certificates(self, authorities: set[Any], known_serials: set[int] | None) -> Delivery:
-        return Comparison(self._folder, self.machine, self.is_installed, authorities, known_serials).plan()
+        return Comparison(self._folder, self.machine, self.is_installed, authorities, self._layout.token,
+                          known_serials).plan()
 
     def plan_files(self, delivery: Delivery, may_reissue: bool, may_retire: bool) -> None:
         def bundles(texts: dict[str, str]) -> list[dict[str, str]]:
@@ -189,12 +193,9 @@ class Host:
         if self._needs_no_password:
             decided = {**decided, _PASSWORD_VARIABLE: None}
             steps.removes_root_password = _ROOT_PASSWORD in machine.digests
-        merged = settings.merge(self.from_setup, variables, decided, machine,
-                                self.is_installed and not machine.has_block, file)
-        self.variable_names = [name for name, value in variables.items() if value is not None]
-        given = [*(name for name, value in variables.items() if value),
-                 *(name for name in decided if name != settings.PLUGINS_DIGEST or plugins)]
-        self._weigh_doubts(merged.resets(machine, given) if self.is_installed else [])
+        merged = settings.merge(self.from_setup, variables, decided, machine, self.is_installed, file)
+        if self.is_installed:
+            self._find_losses(merged, variables, [key for key in decided if key != settings.PLUGINS_DIGEST or plugins])
         steps.block, steps.absorbed, steps.environment = merged.block, merged.absorbed, merged.environment
         steps.writes_settings = merged.differ_from_file(machine) or steps.removes_root_password
         unused = [_PASSWORD_VARIABLE] if self._needs_no_password else []
@@ -204,35 +205,47 @@ class Host:
             self._plan_plugins(plugins)
         steps.needs_restart = bool(self.reasons_to_restart) or not self.is_installed
 
-    def _weigh_doubts(self, resets: list[str]) -> None:
-        """See action/quorate_variables.py."""
-        for doubt in self._inputs.get("doubts", []):
-            if lost := [name for name in resets if doubt["names"] is None or name in doubt["names"]]:
-                names = ", ".join(lost).replace(settings.PLUGINS_DIGEST, "quorate_plugins")
-                raise Refusal(f"It would lose its setting of {names}. {doubt['reason']}")
-        for name in (name for name in self.variable_names if name not in self.machine.effective):
-            # The cutoff takes two wrong letters in a long name, but not TLS_MIN_VERSION for TLS_MAX_VERSION.
-            if lost := difflib.get_close_matches(name, resets, n=1, cutoff=0.92):
-                raise Refusal(f"It would lose its setting of {lost[0]}, and get {name}. Correct that name in "
-                              "variables.yml. If both are meant, make one change in each run.")
+    def _find_losses(self, merged: settings.Settings, variables: dict[str, str | None], exempt: list[str]) -> None:
+        """What `setup` itself has changed is no loss: the URLs of a member that has moved, and a standby's password."""
+        before = self.machine.effective
+        if before.get(_PEER_URL) not in (None, self.from_setup.get(_PEER_URL)):
+            exempt += [name for name in self.from_setup if name.endswith("_URLS")]
+        if _PASSWORD_VARIABLE not in self.from_setup and before.get(_PASSWORD_VARIABLE) == _PASSWORD_PATH:
+            exempt.append(_PASSWORD_VARIABLE)
+        self.losses = merged.losses(self.machine, variables, exempt)
+        was, stays = (self.service.client_url in re.split(r"/?\s*,\s*", values.get(_ADVERTISED, "") + ",")
+                      for values in (before, merged.environment))
+        if was and not stays and _ADVERTISED not in self.losses:
+            self.losses.append(_ADVERTISED)
 
-    def plan_early_check(self, names_in_use: set[str]) -> None:
-        """Call it last. What cannot be judged yet is left to the check in the member's turn."""
+    def plan_checks(self, members: list[Machine], used_bytes: int) -> None:
+        """Call it last. For a new member, what the installed `members` have counts as old, like `setup`'s values."""
         steps, machine = self.steps, self.machine
+        steps.old_limits = next((one.public_texts.get(LIMITS_FILE, "")
+                                 for one in ([machine] if self.is_installed else members)), "")
         if not self.service.cluster or steps.action not in ("start", "join", "restart"):
             return
-        steps.new_names = [name for name in self.variable_names if name not in names_in_use]
-        if steps.package:
-            steps.words.append("check the settings once the package is installed")
-            return
-        if steps.new_names:
-            steps.early_check = {"new_names": steps.new_names}
+        old = settings.in_force(machine, steps.environment) if self.is_installed else dict(self.from_setup)
+        old.update((name, value) for name, value in steps.environment.items() if name in (*INITIAL, "ETCD_DATA_DIR")
+                   or (not self.is_installed and any(one.effective.get(name) == value for one in members)))
+        steps.check = {"old": {"environment": old, "plugins": ""}, "plugins_file": steps.plugins_file,
+                       "new": {"environment": steps.environment, "plugins": steps.plugins},
+                       "first_start": steps.first_start, "used_bytes": used_bytes}
         # A new setting may name a file that this run brings.
         has_files = all(file["name"] in machine.digests for file in steps.files)
-        if self.is_installed and self.reasons_to_restart and has_files and not steps.first_start:
-            steps.early_check.update(present={**machine.unit_values, **machine.effective}, plugins=steps.plugins,
-                                     environment=steps.environment, plugins_file=steps.plugins_file,
-                                     awaits_files=bool(steps.trust or steps.files or steps.limits))
+        if steps.package:
+            steps.words.append("check the settings once the package is installed")
+        elif self.is_installed and self.reasons_to_restart and has_files and not steps.first_start:
+            steps.early_check = {**steps.check, "is_early": True,
+                                 "awaits_files": bool(steps.trust or steps.files or steps.limits)}
+
+    def plan_way_back(self) -> None:
+        """For a restart. Another version may have changed the data, and the old settings may not suit it."""
+        steps = self.steps
+        files = {f"/etc/default/{self.service.unit}": steps.writes_settings, steps.plugins_file: steps.plugins,
+                 _PASSWORD_PATH: steps.removes_root_password}
+        if self.is_installed and not self.new_version:
+            steps.way_back = [file for file, changes in files.items() if changes]
 
     def _plan_package(self) -> None:
         machine, steps = self.machine, self.steps

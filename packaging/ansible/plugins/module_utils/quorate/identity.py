@@ -23,18 +23,20 @@ def cluster_on(layout: Layout, host: str, facts: Mapping[str, Any]) -> str:
 def check_machines(plan: Plan) -> None:
     """Call it once the actions are planned. A member without an action gets nothing, so it stops no other work."""
     for service, host in plan.hosts.items():
-        if not service.cluster or service.cluster in plan.retired or host.is_installed:
-            continue
-        if conflict := _find_conflict(plan, host):
+        if service.cluster and service.cluster not in plan.retired and (conflict := find_conflict(plan, host)):
             # Its other refusals would advise to edit that member's files.
             plan.refusals = [text for text in plan.refusals if not text.startswith(f"{service.name}: ")]
+            cure = (f"If the address is wrong, run `quoratectl setup --revoke={service.name}` and `quoratectl setup "
+                    f"{service.name}=HOST`." if host.address == service.address
+                    else f"Correct its ansible_host: `quoratectl setup` has given it the address {service.address}.")
             (plan.refusals if host.steps.action else plan.failures).insert(
-                0, f"{service.name} gets no key or setting, because {service.address} {conflict} If the address is "
-                   f"wrong, run `quoratectl setup --revoke={service.name}` and `quoratectl setup {service.name}=HOST`.")
+                0, f"{service.name} gets no key or setting, because {host.address} {conflict} {cure}")
 
 
-def _find_conflict(plan: Plan, host: Host) -> str:
+def find_conflict(plan: Plan, host: Host) -> str:
     machine, layout = host.machine, plan.layout
+    if host.is_installed:
+        return ""
     for other, neighbour in plan.hosts.items():
         is_same = neighbour is not host and machine.identity and machine.identity == neighbour.machine.identity
         if is_same and other.cluster and (neighbour.is_installed or neighbour.steps.action):

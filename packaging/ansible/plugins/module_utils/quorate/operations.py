@@ -4,6 +4,7 @@ from __future__ import annotations
 import dataclasses
 import json
 import shlex
+import uuid
 from pathlib import Path
 from typing import Any
 
@@ -80,11 +81,26 @@ class Operations:
         return upgrade_snapshot.save_snapshot(self._layout, cluster, self._seconds, **planned)
 
     def await_turn(self, host: str) -> dict[str, Any]:
+        """Returns whether the member `takes_writes`. A learner takes none, and a standby would pass them on."""
         member = self._member(host)
         cluster = self._cluster(member.cluster)
         if obstacles := wait_for(lambda: cluster.status().obstacles_to_restart(member.name), self._check_timeout):
             raise Refusal(f"{member.name} is not restarted. {' '.join(obstacles)} Repair that, and repeat the run.")
-        return {"changed": False}
+        status = cluster.status()
+        is_voter = status.is_up(member.name) and (status.named(member.name) or {}).get("role") != "learner"
+        # This run may be the cure for a member that takes none, so it is not held up for long.
+        return {"changed": False, "takes_writes": is_voter and status.standby_role in ("", "primary")
+                and not self.try_write(host, seconds=10)["error"]}
+
+    def try_write(self, host: str, seconds: int = 30) -> dict[str, Any]:
+        """Deletes an absent key through this member alone. Unlike a put, that works under NOSPACE, and makes no
+        revision. Returns the `error`, if it lasts through an election."""
+        member = Cluster([self._member(host)], self._caller)
+
+        def attempt() -> list[str]:
+            ended = member.attempt("del", f"/quorate-playbooks/{uuid.uuid4().hex}")
+            return [ended.stderr.strip() or "quoratectl has failed"] if ended.code else []
+        return {"changed": False, "error": "".join(wait_for(attempt, min(seconds, self._seconds)))}
 
     def add_member(self, host: str, aside: str) -> dict[str, Any]:
         """Makes it a learner, in place of a voter of its name. Returns the member list for its first start."""

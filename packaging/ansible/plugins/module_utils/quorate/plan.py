@@ -18,9 +18,9 @@ from .host import Host
 from .layout import Layout, Service
 from .machine import FOLDER_RECORD
 from .refusal import Refusal
+from .settings import STANDBY_NAMES
 
 STATE, MEMBER_LIST = "ETCD_INITIAL_CLUSTER_STATE", "ETCD_INITIAL_CLUSTER"
-STANDBY_NAMES = [f"QUORATE_STANDBY_{name}" for name in ("OF", "TRUSTED_CA_FILE", "CERT_FILE", "KEY_FILE")]
 
 
 @dataclass
@@ -35,6 +35,7 @@ class Request:
     remove: str = ""  # a member
     consent: str = ""  # words, separated by commas
     upgrade_snapshots: str = ""  # the variable of that name
+    ctl: str = "quoratectl"  # its path on the control machine
 
 
 class Plan:
@@ -43,6 +44,7 @@ class Plan:
         """`inputs` is by host, and has an `error` in place of the facts if the machine could not be inspected."""
         self.layout, self.statuses, self.request = layout, statuses, request
         self.refusals: list[str] = []
+        self._asked: list[str] = []  # the words of consent that the refusals ask for
         self.failures: list[str] = []
         self.notes: list[str] = []
         self.words: list[str] = []  # the steps that belong to no machine, for the operator
@@ -72,8 +74,6 @@ class Plan:
         self._state = FolderState(layout)
         self._refuse_a_second_run([one["lock_holder"] for one in inputs.values() if one.get("lock_holder")])
         self._refuse_an_older_folder()
-        self.notes += {doubt["reason"]: None for one in inputs.values() for doubt in one.get("doubts", [])
-                       if doubt["names"] is not None and not doubt.get("is_quiet")}
 
     def _refuse_a_second_run(self, holders: list[dict[str, Any]]) -> None:
         if runs := {holder["id"]: holder["who"] for holder in holders}:
@@ -105,12 +105,17 @@ class Plan:
 
     def finish(self) -> None:
         """Adds the steps that depend on the actions, and are the same for all playbooks."""
-        in_use = {name for host in self.hosts.values() if host.service.cluster and host.is_installed
-                  for name in host.machine.effective}
+        losers = {name: names_of([service for service, one in self.hosts.items() if name in one.losses])
+                  for host in self.hosts.values() for name in host.losses if not self._has_consent(name)}
+        if losers:
+            lost = "; ".join(f"{name} on {services}" for name, services in losers.items())
+            self.require_consent(",".join(losers), f"These settings would go, or no longer have their value: {lost}. "
+                                 "If that is a slip, look at variables.yml, the files beside it, and -e.")
+        members = [host.machine for host in self.hosts.values() if host.service.cluster and host.is_installed]
         for host in self.hosts.values():
             steps = host.steps
             if not self.given_up:
-                host.plan_early_check(in_use)
+                host.plan_checks(members, self.statuses.get(host.service.cluster, Status()).used_bytes)
             text = self._state.update(host.machine.public_texts.get(FOLDER_RECORD, ""))
             if text and steps.first_files:
                 steps.first_files.append({"name": FOLDER_RECORD, "content": text})
@@ -151,8 +156,10 @@ class Plan:
         return [host for service, host in self.hosts.items() if service.cluster == cluster]
 
     def require_consent(self, word: str, consequence: str) -> None:
+        """The last refusal names all words that the plan needs."""
         if not self._has_consent(word):
-            words = ",".join(filter(None, [self.request.consent, word]))
+            self._asked.append(word)
+            words = ",".join(dict.fromkeys(filter(None, [self.request.consent, *self._asked])))
             self.refusals.append(f"{consequence} To agree, add -e quorate_consent={words}")
 
     def _has_consent(self, word: str) -> bool:

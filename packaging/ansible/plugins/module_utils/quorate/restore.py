@@ -5,15 +5,18 @@ data left, so a repeated run leaves its data alone.
 """
 from __future__ import annotations
 
+import json
 import os
 import re
+import time
 from typing import Any
 
+from .callers import Direct
 from .calls import file_digest
 from .machine import SNAPSHOT_FILE
-from .plan import MEMBER_LIST, STANDBY_NAMES, STATE, Plan
+from .plan import MEMBER_LIST, STATE, Plan
 from .refusal import Refusal
-from .settings import RESTORE_NAMES
+from .settings import RESTORE_NAMES, STANDBY_NAMES
 
 DEFAULT_BUMP = "1000000000"
 
@@ -44,6 +47,31 @@ def _identify(plan: Plan) -> dict[str, Any]:
               for host in plan.hosts_of(plan.layout.primary)}
     return {**identity, "snapshot": os.path.abspath(request.snapshot), "aside": aside, "earlier": earlier,
             "before": begun.get("before", {}) if begun else before}
+
+
+def read_snapshot(plan: Plan, path: str) -> dict[str, Any]:
+    ended = Direct(plan.layout, plan.request.ctl).run(["snapshot", "status", "--details", "-w", "json", path], "", None)
+    if ended["code"] != 0:
+        raise Refusal(f"`quoratectl snapshot status --details` has failed. Correct quorate_snapshot, or upgrade "
+                      f"quoratectl on this machine if it lacks that flag. {ended['stderr'].strip()}")
+    return dict(json.loads(ended["stdout"]))
+
+
+def _judge_snapshot(plan: Plan, path: str) -> None:
+    """A snapshot has neither its cluster's ID nor its time."""
+    layout, saved, status = plan.layout, read_snapshot(plan, path), plan.statuses[plan.layout.primary]
+    members = ", ".join(f"{one['name']}={url}" for one in saved["members"] for url in one["peerURLs"])
+    users = ", ".join(saved["users"][:20] + ["and more"] * (len(saved["users"]) > 20))
+    plan.words.append(f"{path} is dated {time.strftime('%F %T UTC', time.gmtime(os.path.getmtime(path)))}, and has "
+                      f"{saved['totalKey']} keys at revision {saved['revision']}. Members: {members or 'none'}. Users: "
+                      f"{users or 'none'}. Authentication is {'on' if saved['authEnabled'] else 'off'}.")
+    known = {*(member.peer_url for member in layout.members), *(url for _, _, url in layout.revoked_members())}
+    if known.isdisjoint(url for one in saved["members"] for url in one["peerURLs"]):
+        plan.require_consent("other-cluster", "The snapshot is probably another cluster's: this folder knows none of "
+                             "its members. Its keys, users and passwords would replace yours.")
+    if not saved["authEnabled"] and not status.lacks_auth:
+        plan.require_consent("no-auth", "The restore would turn authentication off, so that every client with a "
+                             "certificate may do anything.")
 
 
 def plan_restore(plan: Plan) -> None:
@@ -91,6 +119,8 @@ def plan_restore(plan: Plan) -> None:
     plan.require_consent(cluster, f"All members of {cluster} would stop, and their data would be moved aside. Writes "
                          "that the snapshot lacks are then undone."
                          + (f" The members would also change to {changes}." if changes else ""))
+    if entry["aside"] == plan.aside:  # otherwise an earlier run has begun with this very snapshot
+        _judge_snapshot(plan, entry["snapshot"])
     plan.require_consent_to_downgrade()
     plan.plan_files(hosts, absent=[], may_retire=False)  # that stage needs the other machines too
     plan.clusters.append(cluster)

@@ -12,11 +12,12 @@ from .refusal import Refusal
 # The server ignores it. It records which plugins.toml was delivered, and so shows whether a process has read that one.
 PLUGINS_DIGEST = "PLAYBOOK_PLUGINS_SHA256"
 RESTORE_NAMES = ("QUORATE_RESTORE_FROM", "QUORATE_BUMP_REVISION", "QUORATE_MARK_COMPACTED")
-_FORCE = "ETCD_FORCE_NEW_CLUSTER"
+STANDBY_NAMES = [f"QUORATE_STANDBY_{name}" for name in ("OF", "TRUSTED_CA_FILE", "CERT_FILE", "KEY_FILE")]
+_FLAGS, _FORCE = "BACKUP_FLAGS", "ETCD_FORCE_NEW_CLUSTER"
 # `setup` writes these for the operator to adapt, so a machine's own line simply wins.
-_SUGGESTIONS = ("ETCD_AUTO_COMPACTION_RETENTION", "ETCD_QUOTA_BACKEND_BYTES", "BACKUP_FLAGS")
-# `setup` changes these whenever a cluster gains or loses a member.
-_MEMBER_LISTS = ("ETCDCTL_ENDPOINTS", "QUORATE_STANDBY_OF")
+_SUGGESTIONS = ("ETCD_AUTO_COMPACTION_RETENTION", "ETCD_QUOTA_BACKEND_BYTES", _FLAGS)
+# `setup` changes these whenever a cluster gains or loses a member, or its source.
+_FOLLOW_THE_CLUSTER = ("ETCDCTL_ENDPOINTS", *STANDBY_NAMES)
 
 
 @dataclass
@@ -28,25 +29,48 @@ class Settings:
     def differ_from_file(self, machine: Machine) -> bool:
         return bool(self.absorbed) or self.block != machine.block
 
-    def resets(self, machine: Machine, given: list[str]) -> list[str]:
-        """The delivered settings that go, or return to the value from `setup`, because they are not `given`."""
-        names = {*machine.block, *self.block} - {*given, *machine.own_values, *_MEMBER_LISTS}
-        return sorted(name for name in names if machine.block and not _is_for_one_start(name)
-                      and machine.block.get(name) != self.block.get(name))
+    def losses(self, machine: Machine, variables: Mapping[str, str | None], exempt: list[str]) -> list[str]:
+        """The delivered settings that go, or return to the value from `setup`, because the `variables` lack them."""
+        before = _with_flags({name: value for name, value in machine.effective.items()
+                              if name in self.absorbed or name not in machine.own_values})
+        after, given = _with_flags(self.block), {*_with_flags(variables), *exempt, *_FOLLOW_THE_CLUSTER}
+        return ["quorate_plugins" if name == PLUGINS_DIGEST else name for name in sorted(before)
+                if name not in given and not _is_for_one_start(name) and before[name] != after.get(name)]
 
     def changes(self, machine: Machine, unused: list[str]) -> list[str]:
         """In words, what differs from the running process, or else from the file, apart from the `unused` names."""
-        before = machine.running_values
-        if before is None:
-            before = {**machine.unit_values, **machine.effective}
-        names = set(self.environment) | {name for name in before if name.startswith(("ETCD", "QUORATE_", "AWS_"))}
-        names.difference_update(unused)
+        before = in_force(machine, self.environment)
+        names = {*self.environment, *before}.difference(unused)
         return [_describe_change(name, before.get(name), self.environment.get(name)) for name in sorted(names)
                 if not _is_for_one_start(name) and self.environment.get(name, "") != before.get(name, "")]
 
 
 def _is_for_one_start(name: str) -> bool:
     return name in (*INITIAL, *RESTORE_NAMES, _FORCE)
+
+
+def in_force(machine: Machine, wanted: Mapping[str, str]) -> dict[str, str]:
+    """The lasting settings of the running process, or else of the file, without what systemd adds."""
+    values = {**machine.unit_values, **machine.effective} if machine.running_values is None else machine.running_values
+    return {name: value for name, value in values.items()
+            if (name in wanted or name.startswith(("ETCD", "QUORATE_", "AWS_"))) and not _is_for_one_start(name)}
+
+
+def _flags(words: str | None) -> dict[str, str]:
+    """The text of each flag with its value, by its name."""
+    return {match[1]: match[0] for match in re.finditer(r"""["']?(--[\w-]+).*?(?=\s+["']?--|\s*$)""", words or "")}
+
+
+def _with_flags(values: Mapping[str, str | None]) -> dict[str, str]:
+    """Each of BACKUP_FLAGS counts as a setting, and an empty value as none."""
+    return {**{name: value for name, value in values.items() if value and name != _FLAGS}, **_flags(values.get(_FLAGS))}
+
+
+def _add_flags(given: str | None, from_setup: str, installed: str | None) -> str | None:
+    """Adds none that an `installed` service runs without: a new key, for one, would not open its backup."""
+    added = [text for name, text in _flags(from_setup).items()
+             if name not in _flags(given) and (installed is None or name in _flags(installed))]
+    return " ".join(filter(None, [*added, given])) or None
 
 
 def _shown(name: str, value: str) -> str:
@@ -83,11 +107,13 @@ def read_variables(variables: Any) -> dict[str, str | None]:
 
 
 def merge(from_setup: dict[str, str], variables: dict[str, str | None], decided: Mapping[str, str | None],
-          machine: Machine, is_takeover: bool, file: str) -> Settings:
-    """`decided` has the variables that the playbooks set themselves. `is_takeover`: it was installed by hand."""
-    wanted: dict[str, str | None] = dict(from_setup)
-    wanted.update(variables)
-    wanted.update(decided)
+          machine: Machine, is_installed: bool, file: str) -> Settings:
+    """`decided` has the variables that the playbooks set themselves."""
+    is_takeover = is_installed and not machine.has_block  # it was installed by hand
+    wanted: dict[str, str | None] = {**from_setup, **variables, **decided}
+    if _FLAGS in variables and _FLAGS in from_setup:
+        installed = {**machine.unit_values, **machine.effective}.get(_FLAGS, "") if is_installed else None
+        wanted[_FLAGS] = _add_flags(variables[_FLAGS], from_setup[_FLAGS], installed)
     absorbed, conflicts = [], []
     for name, value in machine.own_values.items():
         is_unedited = is_takeover and value == from_setup.get(name)

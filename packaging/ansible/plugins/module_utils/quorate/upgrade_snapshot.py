@@ -63,9 +63,8 @@ def save_snapshot(layout: Layout, cluster: Cluster, seconds: int, folder: str, v
         # What a killed run has left.
         for partial in path.parent.glob(f"{layout.primary}-before-{version}-*.db.part"):
             partial.unlink()
-        size = max((listed.get("usedBytes") or 0 for listed in cluster.status().members), default=0)
         # The file can be twice as large as the data, and the disk may be a member's too.
-        cluster.save_snapshot(path, space=3 * size + (1 << 30), seconds=seconds)
+        cluster.save_snapshot(path, space=3 * cluster.status().used_bytes + (1 << 30), seconds=seconds)
     except (Refusal, OSError) as error:
         cause = f"No snapshot was saved before the change to {version}. {str(error).rstrip('.')}."
         if is_required:
