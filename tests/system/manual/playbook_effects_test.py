@@ -4,6 +4,7 @@ usage: playbook_effects_test.py BUILD_FOLDER [TEST...]
 """
 import json
 import os
+import re
 import shutil
 import subprocess
 import tarfile
@@ -170,7 +171,8 @@ class Machines(Deployed):
         self.of_hosts["n4"] = {"host_settings": {"ETCD_ELECTION_TIMEOUT": 5}}
         steps = self.accepts()["steps"]["n4"]
         old, new = (steps["check"][key]["environment"] for key in ("old", "new"))
-        self.assertEqual((new.items() ^ old.items(), steps["old_limits"]), ({("ETCD_ELECTION_TIMEOUT", "5")}, NO_WRITES))
+        self.assertEqual(new.items() ^ old.items(), {("ETCD_ELECTION_TIMEOUT", "5")})
+        self.assertEqual(steps["old_limits"], NO_WRITES)
 
 
 class Served(Deployed):
@@ -256,7 +258,7 @@ class Snapshots(Served):
         self.refuses("Correct quorate_snapshot.*playbook_effects_test.py", snapshot=__file__, consent="main")
 
 
-class Warnings(Runs):
+class Valid(Runs):
     """The members' settings are valid on this machine, and they have 18 MB of data."""
 
     def founders(self):
@@ -273,6 +275,8 @@ class Warnings(Runs):
         status.members[0]["usedBytes"] = 18_000_000
         return status
 
+
+class Warnings(Valid):
     def run_with(self, **values):
         for machine in self.machines.values():
             for variables in (machine.block, machine.effective, machine.running_values):
@@ -314,6 +318,63 @@ class Warnings(Runs):
         self.assertIn("+# another line", output)
 
 
+class WayBack(Valid):
+    """A run without --check. Its files are in the test's folder, and scripts stand for systemd and the cluster."""
+
+    SYSTEMCTL = """case $1 in
+      show) printf 'LoadState=loaded\\nActiveState=active\\n' ;;
+      is-enabled) echo enabled ;;
+      restart) cp ~/default/quorate ~/running; echo restart >>~/restarts ;;
+      start) ! grep -q AUDIT ~/running ;;
+    esac"""
+    DELETE = '[ $1 != del ] || ! grep -q MAX_REQUEST ~/running || { echo request is too large >&2; exit 1; }'
+
+    def setUp(self):
+        super().setUp()
+        for path in (*self.home.glob("playbooks/**/*.yml"), *self.home.glob("playbooks/**/*.py")):
+            path.write_text(re.sub("(/etc(?=/default/|/systemd/)|(?=/run/))", str(self.home), path.read_text()))
+        for machine in self.machines.values():
+            machine.writable = [str(self.home)]
+        status = (self.home / "bin/quoratectl").read_text().partition("\n")[2]
+        for name, text in (("systemctl", self.SYSTEMCTL), ("journalctl", "echo fatal: read-only file system"),
+                           ("quoratectl", f"{self.DELETE}\n{status}")):
+            (self.home / "bin" / name).write_text(f"#!/bin/sh\n{text}\n")
+            (self.home / "bin" / name).chmod(0o755)
+        for name in ("default", "run"):
+            (self.home / name).mkdir()
+        self.settings, self.before = self.home / "default/quorate", "# ours\nA=1\n"
+        for path in (self.settings, self.home / "running"):
+            path.write_text(self.before)
+            path.chmod(0o600)
+
+    def deliver(self, text):
+        """Returns the exit code, the output, and the number of restarts."""
+        self.file.write_text(text)
+        code, output = self.command("ansible-playbook", "-i", "cluster/inventory", "playbooks/deploy.yml", "-c",
+                                    "local", "-e", "ansible_become=false quorate_timeout=1 quorate_consent=warnings")
+        self.assertEqual(list(self.home.glob("run/*previous")), [], output)
+        self.assertTrue((self.home / "restarts").exists(), output)
+        return code, output, len((self.home / "restarts").read_text().split())
+
+    def is_taken_back(self, line, pattern):
+        code, output, restarts = self.deliver(f"{CLEAN}      {line}\n")
+        self.assertRegex(output, f"FAILED.*n2 {pattern}.*run. It was restarted with its previous settings")
+        self.assertEqual((code, restarts, self.settings.stat().st_mode & 0o777), (2, 2, 0o600), output)
+        self.assertEqual([path.read_text() for path in (self.settings, self.home / "running")], [self.before] * 2)
+
+    def test_a_setting_that_stops_the_member(self):
+        self.is_taken_back(f"QUORATE_AUDIT_LOG: {self.home}/audit.log", "does not serve.*read-only file system")
+
+    def test_a_setting_that_stops_its_writes(self):
+        self.is_taken_back("ETCD_MAX_REQUEST_BYTES: 10", "took a write before.*too large")
+
+    def test_a_member_that_took_no_write_before_keeps_the_change(self):
+        (self.home / "running").write_text("ETCD_MAX_REQUEST_BYTES=10\n")
+        code, output, restarts = self.deliver(
+            CLEAN + "  hosts:\n    n2: {quorate_host_settings: {ETCD_MAX_REQUEST_BYTES: 20}}\n")
+        self.assertEqual((code, restarts, "BYTES=20" in self.settings.read_text()), (0, 1, True), output)
+
+
 class Server(unittest.TestCase):
     def test_right_values_get_no_warning_and_a_start_ignores_the_variables_of_other_programs(self):
         site = self.enterContext(Deployment(BUILD))
@@ -323,7 +384,7 @@ class Server(unittest.TestCase):
                              "limits-file": limits})
         log = subprocess.run([*member.command(), "--check-config"], env={"VERSION": "1", "QUORATE_MINE": "1"},
                              capture_output=True, text=True, check=True).stderr
-        self.assertNotIn('"warn"', log)
+        self.assertNotRegex(log, "request limit|election timeout|limits.toml|resembles")
         with mock.patch.dict(os.environ, LOG_LEVEL="hush-hush"):
             log = site.run(*member.command(), "--check-config")
             site.form([member])

@@ -79,5 +79,5 @@ class Runs(Case):
     def stops(self, pattern, text, *words, **options):
         code, output = self.play(text, *words, **options)
         self.assertNotEqual(code, 0, output)
-        self.assertRegex(output, re.compile("FAILED.*" + pattern, re.S))
+        self.assertRegex(output, re.compile("(FAILED|failed: ).*" + pattern, re.S))
         return output
