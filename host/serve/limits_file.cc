@@ -90,7 +90,7 @@ plugin::Status LimitsFile::parse(const Contents& contents) {
   if (!contents.error.empty()) return {plugin::Code::kIo, contents.error};
   if (plugin::Status s = parse_limits(contents.text, path_, &limits_); !s.ok()) return s;
   for (const std::string& warning : std::exchange(limits_.warnings, {}))
-    log_->write(plugin::LogLevel::kWarn, kLimitsCaller, "a table of the limits may match nothing",
+    log_->write(plugin::LogLevel::kWarn, kLimitsCaller, "a table of the limits may be a mistake",
                 json_fields({{"detail", warning}}));
   const std::lock_guard lock(digest_mutex_);
   digest_ = limits_.limits.empty() && limits_.quotas.empty() ? "" : short_digest_of(contents.text);
