@@ -66,6 +66,8 @@ class RecordCache {
   // than it holds would replace everything and gain nothing, whereas a range that is read often gets in over
   // time. The choice is not periodic, because repeated ranges are.
   bool admits_scanned() { return !is_full() || (++scanned_parts_ * 0x9e3779b9U) >> 29 == 0; }
+  // Whether a record of this size can be added without an eviction, and without making any record `aging`.
+  bool has_free_room(uint64_t size) const { return mapped_ + slab_size_ + size <= full_bytes(); }
   // Slabs that were evicted or discarded are kept for the next records, within the budget: new memory costs
   // several times as much as filling it. This returns them to the system.
   void release_spares() { spares_.clear(); }
@@ -105,7 +107,8 @@ class RecordCache {
   };
   using SlabRef = std::shared_ptr<Slab>;
 
-  bool is_full() const { return mapped_ > budget_ - budget_ / 8; }
+  uint64_t full_bytes() const { return budget_ - budget_ / 8; }
+  bool is_full() const { return mapped_ > full_bytes(); }
   bool open_slab(SlabRef* open, uint64_t record_size);
   void push(const SlabRef& slab);
   void evict_for(uint64_t size);

@@ -115,6 +115,42 @@ TEST_F(StoreWorkers, AFullCacheAdmitsARangeAtItsSecondReading) {
   }
 }
 
+TEST_F(StoreWorkers, ALongListFillsAnEmptyCache) {
+  rig_.options.index_records = true;  // so that a start leaves the cache empty
+  open(1 << 20);
+  fill("a", 150);
+  rig_.drop();
+  open(1 << 20);
+  for (const uint64_t hits : {0, 150}) {
+    start_part();
+    EXPECT_EQ(rig_.options.metrics->cache_misses, 150u);
+    EXPECT_EQ(rig_.options.metrics->cache_hits, hits);
+  }
+  EXPECT_TRUE(part() == expected());
+}
+
+TEST_F(StoreWorkers, LongListsThatAreAdmittedTogetherEvictNothing) {
+  rig_.options.index_records = true;
+  open(1 << 20);
+  fill("a", 200);
+  rig_.drop();
+  open(1 << 20);
+  fill("x", 120);
+  rig_.executor.hold(Lane::kRead);
+  rig_.executor.hold(Lane::kQuickRead);
+  for (int i = 0; i < 3; ++i) start_part();
+  rig_.executor.resume(Lane::kRead);
+  rig_.executor.resume(Lane::kQuickRead);
+  rig_.executor.run_until_idle();
+  EXPECT_EQ(rig_.options.metrics->cache_misses, 600u);
+  EXPECT_GT(rig_.store->cache_bytes(), 700u << 10);
+  EXPECT_LE(rig_.store->cache_bytes(), 896u << 10);
+  for (int i = 0; i < 120; ++i) {
+    mvcc::Record record;
+    EXPECT_TRUE(rig_.store->hot(*rig_.store->get("x" + std::to_string(i)), &record)) << i;
+  }
+}
+
 TEST(RecentRanges, ThePagesOfAListThatExceedsTheWindowNeverRepeat) {
   mvcc::RecentRanges ranges;
   for (int page = 0; page < 100; ++page)

@@ -13,7 +13,7 @@ namespace quorate::mvcc {
 namespace {
 
 constexpr uint64_t kCountSlice = 2000;  // leaves of one turn
-constexpr uint64_t kCacheShare = 8;     // what is more than this part of the cache does not fill it
+constexpr uint64_t kCacheShare = 8;     // a range above this share of the cache evicts nothing
 
 constexpr uint64_t kLongRangeBytes = 256u << 10;
 constexpr uint64_t kEncodedPartBytes = 32u << 10;  // a smaller part comes as records
@@ -209,7 +209,7 @@ bool Cursor::gather(const FoundKey& found) {
 }
 
 // What is read in passing must not push out what is read often.
-bool Cursor::may_be_cached() {
+bool Cursor::may_evict() {
   const uint64_t budget = store_.cache.budget();
   if (std::max(totals_.bytes, read_bytes_) > budget / kCacheShare) return false;
   if (totals_.bytes <= kLongRangeBytes) return true;
@@ -219,8 +219,13 @@ bool Cursor::may_be_cached() {
 
 void Cursor::gathered() {
   if (query_.keys_only) return keys_only();
-  if (!may_be_cached()) {
-    for (FoundKey& item : items_) item.entry = nullptr;
+  if (!may_evict()) {
+    // The rest of a range that exceeds the cache would miss at each reading, so its start is not kept either.
+    const bool fits = std::max(totals_.bytes, read_bytes_) <= store_.cache.budget();
+    for (FoundKey& item : items_) {
+      item.may_evict = false;
+      if (!fits) item.entry = nullptr;
+    }
   }
   const bool is_large = part_bytes_ > kEncodedPartBytes || buggify("mvcc: a small part is encoded", 700'000);
   if (field_ == 0 || !is_large || part_bytes_ > part_limit_) return resolve();

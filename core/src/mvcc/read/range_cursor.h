@@ -122,7 +122,7 @@ class Cursor : public ReadOp, public RangeCursor {
   void count(int64_t sign);
   bool hold();
   bool wake(UniqueFunction<void(const Fetched&)> done);
-  bool may_be_cached();
+  bool may_evict();
   void keys_only();
   KeyValueView without_value(const FoundKey& found) const;
   void deliver(const Fetched& part);

@@ -12,6 +12,7 @@ namespace quorate::mvcc {
 struct FoundKey {
   KeyEntry* entry = nullptr;
   KeyVersion version;
+  bool may_evict = true;  // if false, the cache takes its record only into free room
 };
 
 // How much of a Range is left to do once the index has been scanned.

@@ -59,6 +59,7 @@ const uint8_t* ReadContext::find_in_memory(FoundKey& item) {
 void ReadContext::remember(FoundKey& item, plugin::ByteView record) {
   KeyEntry* entry = item.entry;
   if (entry == nullptr || Revision{entry->main, entry->sub} != item.version.mod) return;
+  if (!item.may_evict && !cache.has_free_room(record.size)) return;
   cache.discard(entry->ref, record.size + kChecksumSize);
   CacheRef ref = cache.add(record);
   if (ref != 0) item.version.ref = entry->ref = ref;
