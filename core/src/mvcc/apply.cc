@@ -62,7 +62,7 @@ void ApplyImpl::forget_events() {
 std::span<const Event> ApplyImpl::apply(Index index, Term term, const std::function<void(Apply&)>& body) {
   QUORATE_ASSERT(index > store_.state.applied, "entries are applied in order, each once");
   forget_events();
-  store_.size_cache();
+  store_.maintain_cache();
   run(body);
   end(index, term);
   in_parts_ = false;
@@ -72,7 +72,7 @@ std::span<const Event> ApplyImpl::apply(Index index, Term term, const std::funct
 std::span<const Event> ApplyImpl::apply_part(const std::function<void(Apply&)>& body) {
   in_parts_ ? store_.writer.split() : store_.writer.hold();
   forget_events();
-  store_.size_cache();
+  store_.maintain_cache();
   is_part_ = true;
   run(body);
   in_parts_ = true;
@@ -141,6 +141,7 @@ std::optional<KeyVersion> ApplyImpl::put(std::string_view key, std::string_view 
     return v;
   });
   chain(kPut, chars_of(record));
+  store_.cache_sweep.on_written(record.size);
   ++store_.writer.metrics().puts;
   store_.writer.metrics().put_bytes += key.size() + value.size();
   if (previous) store_.compaction.superseded(entry, v.mod.main);

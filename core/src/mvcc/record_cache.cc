@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
+#include "mvcc/records.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -31,14 +32,23 @@ CacheRef RecordCache::Slab::take(uint64_t bytes) {
 }
 
 CacheRef RecordCache::add(plugin::ByteView record) {
+  if (adding_ != nullptr && aging(adding_->number << kOffsetBits)) adding_ = nullptr;
   if (!open_slab(&adding_, record.size)) return 0;
+  added_bytes_ += record.size;
   std::memcpy(adding_->memory + adding_->used, record.data, record.size);
   return adding_->take(record.size);
+}
+
+CacheRef RecordCache::renew(CacheRef ref, plugin::ByteView record) {
+  // Discarding could drop the slab before the sweep has saved the rest of its records.
+  if (!is_swept_) discard(ref, record.size + kChecksumSize);
+  return add(record);
 }
 
 RecordCache::Room RecordCache::make_room(uint64_t size) {
   if (size > slab_size_ / 4 || !open_slab(&writing_, size)) return {};
   if (writing_->number < first_) push(writing_);
+  added_bytes_ += size;
   uint8_t* const bytes = writing_->memory + writing_->used;
   return {bytes, writing_->take(size), writing_};
 }
@@ -72,6 +82,17 @@ void RecordCache::push(const SlabRef& slab) {
   slabs_.push_back(slab);
   mapped_ += slab->size;
   evict_for(0);
+  extend_aging();
+}
+
+// The newest slab is never aging, because renewed records need a place.
+void RecordCache::extend_aging() {
+  if (!is_full()) return;
+  aging_end_ = std::max(aging_end_, first_);
+  while (budget_ - mapped_ + aging_mapped_ < aging_bytes() && aging_end_ + 1 < first_ + slabs_.size()) {
+    if (const SlabRef& slab = slabs_[aging_end_ - first_]) aging_mapped_ += slab->size;
+    ++aging_end_;
+  }
 }
 
 RecordCache::Moved RecordCache::take_over(RecordCache& other) {
@@ -88,7 +109,7 @@ RecordCache::Moved RecordCache::take_over(RecordCache& other) {
   if (kept < last.size && munmap(last.memory + kept, last.size - kept) == 0) last.size = kept;
   moved.by_ = first_ + slabs_.size() - other.first_;
   other.first_ += other.slabs_.size();
-  other.mapped_ = 0;
+  other.mapped_ = other.aging_mapped_ = 0;
   other.adding_ = other.writing_ = nullptr;
   for (const SlabRef& slab : std::exchange(other.slabs_, {})) push(slab);
   return moved;
@@ -97,6 +118,7 @@ RecordCache::Moved RecordCache::take_over(RecordCache& other) {
 void RecordCache::set_budget(uint64_t bytes) {
   budget_ = bytes;
   evict_for(0);
+  extend_aging();
   while (!spares_.empty() && mapped_ + spares_.size() * slab_size_ > budget_) spares_.pop_back();
 }
 
@@ -122,6 +144,8 @@ void RecordCache::evict_oldest() { unmap(std::exchange(slabs_.front(), nullptr))
 void RecordCache::unmap(SlabRef slab) {
   for (; !slabs_.empty() && slabs_.front() == nullptr; ++first_) slabs_.pop_front();
   mapped_ -= slab->size;
+  if (slab->number < aging_end_) aging_mapped_ -= slab->size;
+  QUORATE_ASSERT(aging_mapped_ <= mapped_, "aging slabs are a part of the cache");
   if (slab == adding_) adding_ = nullptr;
   if (pins_ != 0) return retired_.push_back(std::move(slab));
   recycle(std::move(slab));

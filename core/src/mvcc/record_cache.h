@@ -12,7 +12,7 @@
 namespace quorate::mvcc {
 
 // A log of records in mapped slabs; the oldest slab goes when a new one would exceed the budget. Whoever
-// finds a record in the older half of the log adds it again (second chance): what is read stays. A CacheRef
+// finds a record near the end of the log renews it (second chance): what is read stays. A CacheRef
 // is a slab's number and an offset: no overhead per record, and a reference into a slab that has gone is
 // recognised by its number. Nothing is lost by eviction: the engine, or the writer's kept batches, have every
 // record. [loop]. Views live until the next record comes, or while a Pin does.
@@ -60,8 +60,18 @@ class RecordCache {
   // the result: that orders those reads before the slab's reuse. REQUIRES: find(ref) is not null.
   std::shared_ptr<const void> share_slab(CacheRef ref) const { return slabs_[(ref >> kOffsetBits) - first_]; }
   static bool in_same_slab(CacheRef a, CacheRef b) { return a >> kOffsetBits == b >> kOffsetBits; }
-  // Whether a record found here is worth adding again: it is in the older half, and slabs are about to go.
-  bool aging(CacheRef ref) const { return is_full() && (ref >> kOffsetBits) - first_ < slabs_.size() / 2; }
+  // Whether a record found here is worth renewing: its slab is among the next to go.
+  bool aging(CacheRef ref) const { return (ref >> kOffsetBits) < aging_end_ && is_full(); }
+  bool is_full() const { return mapped_ > full_bytes(); }
+  // A record is aging while the cache takes about so many more bytes, and then it is gone.
+  uint64_t aging_bytes() const { return budget_ / (is_swept_ ? 8 : 2); }
+  // Adds the record, whose copy at `ref` may be gone already. Returns as add() does. `record` may be a view
+  // of that copy only while a Pin exists.
+  CacheRef renew(CacheRef ref, plugin::ByteView record);
+  // Says whether a CacheSweep renews the current records.
+  void set_swept(bool is_swept) { is_swept_ = is_swept; }
+  // Counts the bytes of all records that have come.
+  uint64_t added_bytes() const { return added_bytes_; }
   // Whether the next part of a long range is to be added. A full cache takes one in eight: a scan of more
   // than it holds would replace everything and gain nothing, whereas a range that is read often gets in over
   // time. The choice is not periodic, because repeated ranges are.
@@ -108,9 +118,9 @@ class RecordCache {
   using SlabRef = std::shared_ptr<Slab>;
 
   uint64_t full_bytes() const { return budget_ - budget_ / 8; }
-  bool is_full() const { return mapped_ > full_bytes(); }
   bool open_slab(SlabRef* open, uint64_t record_size);
   void push(const SlabRef& slab);
+  void extend_aging();
   void evict_for(uint64_t size);
   void evict_oldest();
   void unmap(SlabRef slab);
@@ -126,6 +136,10 @@ class RecordCache {
   SlabRef writing_;  // that make_room() fills; when it is evicted half full, it comes back under a new number
   std::vector<SlabRef> retired_;
   std::vector<SlabRef> spares_;  // empty, of slab_size_, and referenced by nobody else
+  uint64_t aging_end_ = 0;       // the number of the first slab that is not aging
+  uint64_t aging_mapped_ = 0;    // the size of the slabs before it
+  uint64_t added_bytes_ = 0;
+  bool is_swept_ = false;
   uint32_t pins_ = 0;
   uint32_t scanned_parts_ = 0;
 };

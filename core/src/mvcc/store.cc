@@ -29,7 +29,7 @@ plugin::Status Store::open(Runtime runtime, plugin::Engine* engine, std::string 
     status = recover(store->parts(), true, recovered, &bad_index_records);
   }
   if (!status.ok()) return status;
-  store->parts().size_cache();
+  store->parts().maintain_cache();
   *out = std::move(store);
   return {};
 }

@@ -36,16 +36,15 @@ void StoreParts::end_callbacks() {
   engine.end_callbacks();
 }
 
-// The cache holds records in the order of their writes, so superseded ones lie between the live ones. A
-// budget that ignored the size of the live data would be filled with history.
-void StoreParts::size_cache() {
-  constexpr uint64_t kPerLiveByte = 3;
-  if (options.min_cache_bytes >= options.cache_bytes) return;
-  const uint64_t budget = cache.budget();
-  const uint64_t wanted =
-      std::clamp(kPerLiveByte * index.live_record_bytes(), options.min_cache_bytes, options.cache_bytes);
-  // Not for every small delete, since mapping a slab again is costly.
-  if (wanted > budget || wanted < budget - budget / 16) cache.set_budget(wanted);
+void StoreParts::maintain_cache() {
+  if (options.min_cache_bytes < options.cache_bytes) {
+    const uint64_t budget = cache.budget();
+    const uint64_t wanted =
+        std::clamp(cache_sweep.needed_bytes(), options.min_cache_bytes, options.cache_bytes);
+    // Not for every small delete, since mapping a slab again is costly.
+    if (wanted > budget || wanted < budget - budget / 16) cache.set_budget(wanted);
+  }
+  cache_sweep.advance();
 }
 
 }  // namespace quorate::mvcc

@@ -4,6 +4,7 @@
 // [loop] Private to mvcc.
 #pragma once
 
+#include "mvcc/cache_sweep.h"
 #include "mvcc/defragmenter.h"
 #include "mvcc/read/read_context.h"
 #include "mvcc/reclaim_timer.h"
@@ -12,8 +13,8 @@ namespace quorate::mvcc {
 
 struct StoreParts {
   StoreParts(Runtime of, EngineLocation location, StoreOptions store_options, Store::Events store_events);
-  // Adapts the cache's budget to the live data.
-  void size_cache();
+  // Adapts the cache's budget to the live data, and advances the sweep. It ends views of the cache.
+  void maintain_cache();
   // For Store::retire().
   void end_callbacks();
 
@@ -25,6 +26,7 @@ struct StoreParts {
   EngineWriter writer{runtime, engine, options, events};
   KeyIndex index;
   RecordCache cache{std::min(options.cache_bytes, options.min_cache_bytes)};
+  CacheSweep cache_sweep{index, cache};
   ReadPins pins;
   PrefixCounters prefix_counters;
   HistoryCompaction compaction{runtime, options, state, pins, index, cache, writer, prefix_counters};

@@ -161,12 +161,71 @@ TEST_F(Growth, TheCacheGrowsForLiveRecordsOnly) {
   ASSERT_TRUE(rig_.open().ok());
   for (int i = 0; i < 100; ++i) put(0, 100, 1, value);
   EXPECT_LE(rig_.store->cache_bytes(), kMiB);
+  for (int i = 0; i < 200; ++i) put(100 * (i % 40), 100 * (i % 40) + 100, 1, value);
+  EXPECT_NEAR(rig_.store->cache_bytes(), 6 * kMiB, kMiB / 4);  // 1.5 times the live data
   for (int i = 0; i < 200; ++i) put(100 * i, 100 * i + 100, 1, value);
   EXPECT_GT(rig_.store->cache_bytes(), 15 * kMiB);
   EXPECT_LE(rig_.store->cache_bytes(), 16 * kMiB);
   apply([](mvcc::Apply& apply) { apply.remove(api::Interval::all(), nullptr); });
   put(0, 1);
   EXPECT_LE(rig_.store->cache_bytes(), kMiB);
+}
+
+// The keys that are written once come in the order of the index, and then in another one.
+TEST_F(Growth, CurrentRecordsStayCachedWithoutBeingRead) {
+  for (const auto& [keys, size, stride] :
+       {std::tuple(20'000, 256, 1), std::tuple(20'000, 256, 7919), std::tuple(1500, 4096, 7919)}) {
+    rig_.drop();
+    rig_.engine.reset();
+    rig_.options.min_cache_bytes = 4 << 20;
+    rig_.options.cache_bytes = 64 << 20;
+    ASSERT_TRUE(rig_.open().ok());
+    const std::string value(size, 'v');
+    for (int i = 0; i < keys; ++i) put(i * stride % keys, i * stride % keys + 1, 1, value);
+    for (int i = 0; i < 4 * keys; ++i) put(i % 50, i % 50 + 1, 1, value);
+    mvcc::StoreParts& parts = rig_.store->parts();
+    EXPECT_LE(parts.cache.bytes(), parts.index.live_record_bytes() * 3 / 2);
+    int lost = 0;
+    for (int i = 0; i < keys; ++i) {
+      const mvcc::KeyVersion version = *rig_.store->get(key(i));
+      const uint8_t* const bytes = parts.cache.find(version.ref);
+      if (bytes == nullptr)
+        ++lost;
+      else
+        ASSERT_EQ(mvcc::key_of({bytes, version.record_size}), key(i));
+    }
+    EXPECT_EQ(lost, 0) << size << " bytes, stride " << stride;
+    // The version that a watcher gets as prev_kv.
+    const mvcc::KeyEntry& last = *parts.index.find(key((4 * keys - 1) % 50));
+    EXPECT_NE(parts.cache.find(last.nth(last.versions() - 2).ref), nullptr);
+  }
+}
+
+// If the live data does not fit, copies of cold keys would displace the keys that are read.
+TEST_F(Growth, ACacheThatIsTooSmallIsNotSwept) {
+  rig_.options.cache_bytes = 4 << 20;
+  ASSERT_TRUE(rig_.open().ok());
+  const std::string value(1000, 'v');
+  for (int i = 0; i < 4000; ++i) put(i, i + 1, 1, value);
+  const uint64_t before = rig_.store->parts().cache.added_bytes();
+  for (int i = 0; i < 8000; ++i) put(0, 1, 1, value);
+  EXPECT_LT(rig_.store->parts().cache.added_bytes() - before, 8000 * 1050);
+}
+
+TEST_F(Growth, RepeatedReadsOfASweptCacheStopCopying) {
+  rig_.options.min_cache_bytes = 1 << 20;
+  rig_.options.cache_bytes = 64 << 20;
+  ASSERT_TRUE(rig_.open().ok());
+  const std::string value(1000, 'v');
+  for (int i = 0; i < 20'000; ++i) put(i * 7919 % 4000, i * 7919 % 4000 + 1, 1, value);
+  const auto read_all = [&] {
+    const uint64_t before = rig_.store->parts().cache.added_bytes();
+    mvcc::Record record;
+    for (int i = 0; i < 4000; ++i) EXPECT_TRUE(rig_.store->hot(*rig_.store->get(key(i)), &record)) << i;
+    return rig_.store->parts().cache.added_bytes() - before;
+  };
+  for (int i = 0; i < 20; ++i) read_all();
+  EXPECT_EQ(read_all(), 0u);
 }
 
 TEST_F(Growth, ARangeTakesNoIterationsForDeletedKeys) {

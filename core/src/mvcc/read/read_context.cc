@@ -60,8 +60,7 @@ void ReadContext::remember(FoundKey& item, plugin::ByteView record) {
   KeyEntry* entry = item.entry;
   if (entry == nullptr || Revision{entry->main, entry->sub} != item.version.mod) return;
   if (!item.may_evict && !cache.has_free_room(record.size)) return;
-  cache.discard(entry->ref, record.size + kChecksumSize);
-  CacheRef ref = cache.add(record);
+  CacheRef ref = cache.renew(entry->ref, record);
   if (ref != 0) item.version.ref = entry->ref = ref;
 }
 
