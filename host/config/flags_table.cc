@@ -356,7 +356,7 @@ const std::vector<FlagRow> kFlags = {
      "Run the I/O threads under a light load too. It adds latency, and is meant for testing plugins."},
     {kQuorate, "leader-priority", kSigned, "5", kHonoured,
      "From 0 to 9. The healthy voter with the highest priority becomes the leader."},
-    {kQuorate, "snapshot-bytes-per-second", kUnsigned, "268435456", kHonoured,
+    {kQuorate, "snapshot-bytes-per-second", kUnsigned, "1073741824", kHonoured,
      "The rate at which this member fetches a snapshot from the leader; at least 65536. 0: no limit."},
     {kQuorate, "storage-call-timeout", kDuration, "2m0s", kHonoured,
      "Exit if a call to the storage plugin or a write of the WAL takes longer (0: never). In a cluster, only "

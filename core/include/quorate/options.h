@@ -115,7 +115,7 @@ struct NodeOptions {
   bool pre_vote = true;
 
   // Catching up.
-  uint64_t snapshot_bytes_per_second = 256u << 20;  // at which this member fetches a snapshot; 0: no limit
+  uint64_t snapshot_bytes_per_second = 1u << 30;  // at which this member fetches a snapshot; 0: no limit
   // Of old log segments that a leader keeps for members that catch up; raised to the size of the data.
   uint64_t retained_log_bytes = uint64_t{2} << 30;
 
