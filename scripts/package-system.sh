@@ -17,13 +17,18 @@ find_library() {
   return 1
 }
 
-# libraries_of FILE...: the paths of the shared libraries that these load, directly or not. ldd would have to run them.
+# The tools load these at their first use (tools/common/lazy_library.h), so no program's header lists them.
+lazy_libraries=(libcurl.so.4 libmicrohttpd.so.12)
+
+# libraries_of FILE...: the paths of the shared libraries that these load, directly or not, and of the lazy ones. ldd
+# would have to run the files.
 libraries_of() {
   local -A seen=()
   local files=("$@") name
   while ((${#files[@]})); do
     local names
     names=$(LC_ALL=C readelf -d "${files[@]}" | sed -n 's/.*(NEEDED).*\[\(.*\)\]$/\1/p')
+    names+=" ${lazy_libraries[*]}"
     files=()
     for name in $names; do
       [[ -z ${seen[$name]:-} ]] || continue
@@ -49,6 +54,7 @@ packages_of() {
 # The packages whose code is compiled into the programs, from static libraries or from headers.
 embedded_packages() {
   packages_of "$sysroot/usr/lib/$triplet"/lib{crypto,crypt,z,yaml-cpp,boost_program_options}.a \
+    "$sysroot/usr/lib/$triplet"/lib{grpc++,grpc,protobuf,re2,absl_base}.a \
     "$sysroot"/usr/include/{toml++/toml.h,cereal/cereal.hpp,nlohmann/json.hpp}
 }
 

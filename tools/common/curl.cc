@@ -9,7 +9,7 @@ namespace quorate::tools {
 namespace {
 
 curl_slist* append_line(curl_slist** list, const std::string& line) {
-  curl_slist* longer = curl_slist_append(*list, line.c_str());
+  curl_slist* longer = QUORATE_CURL(slist_append)(*list, line.c_str());
   if (longer == nullptr) throw std::bad_alloc();
   return *list = longer;
 }
@@ -17,22 +17,22 @@ curl_slist* append_line(curl_slist** list, const std::string& line) {
 }  // namespace
 
 Curl::Curl() {
-  static const CURLcode initialized = curl_global_init(CURL_GLOBAL_DEFAULT);
-  if (initialized == CURLE_OK) handle_ = curl_easy_init();
+  static const CURLcode initialized = QUORATE_CURL(global_init)(CURL_GLOBAL_DEFAULT);
+  if (initialized == CURLE_OK) handle_ = QUORATE_CURL(easy_init)();
   if (handle_ == nullptr) throw std::runtime_error("cannot initialize libcurl");
   reset();
 }
 
 Curl::~Curl() {
-  curl_easy_cleanup(handle_);
-  curl_slist_free_all(headers_);
-  curl_slist_free_all(connect_to_);
+  QUORATE_CURL(easy_cleanup)(handle_);
+  QUORATE_CURL(slist_free_all)(headers_);
+  QUORATE_CURL(slist_free_all)(connect_to_);
 }
 
 void Curl::reset() {
-  curl_easy_reset(handle_);
-  curl_slist_free_all(std::exchange(headers_, nullptr));
-  curl_slist_free_all(std::exchange(connect_to_, nullptr));
+  QUORATE_CURL(easy_reset)(handle_);
+  QUORATE_CURL(slist_free_all)(std::exchange(headers_, nullptr));
+  QUORATE_CURL(slist_free_all)(std::exchange(connect_to_, nullptr));
   option_error_ = CURLE_OK;
   error_[0] = 0;
   set(CURLOPT_NOSIGNAL, 1L);
@@ -75,16 +75,18 @@ size_t Curl::on_body(char* data, size_t, size_t size, void* self) {
   return size;
 }
 
-CURLcode Curl::perform() { return option_error_ != CURLE_OK ? option_error_ : curl_easy_perform(handle_); }
+CURLcode Curl::perform() {
+  return option_error_ != CURLE_OK ? option_error_ : QUORATE_CURL(easy_perform)(handle_);
+}
 
 long Curl::status() const {
   long status = 0;
-  curl_easy_getinfo(handle_, CURLINFO_RESPONSE_CODE, &status);
+  QUORATE_CURL(easy_getinfo)(handle_, CURLINFO_RESPONSE_CODE, &status);
   return status;
 }
 
 std::string Curl::error_text(CURLcode code) const {
-  return error_[0] != 0 ? error_ : curl_easy_strerror(code);
+  return error_[0] != 0 ? error_ : QUORATE_CURL(easy_strerror)(code);
 }
 
 }  // namespace quorate::tools

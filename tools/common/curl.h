@@ -1,9 +1,11 @@
-// The one place where the tools set up libcurl.
+// The one place where the tools set up libcurl. Call its functions as QUORATE_CURL(easy_getinfo)(...).
 #pragma once
 
 #include <curl/curl.h>
 
 #include <string>
+
+#include "tools/common/lazy_library.h"
 
 namespace quorate::tools {
 
@@ -23,7 +25,7 @@ class Curl {
   // If libcurl refuses an option, option_error() and perform() return the reason.
   template <typename T>
   void set(CURLoption option, T value) {
-    const CURLcode code = curl_easy_setopt(handle_, option, value);
+    const CURLcode code = QUORATE_CURL(easy_setopt)(handle_, option, value);
     if (option_error_ == CURLE_OK) option_error_ = code;
   }
   void set(CURLoption option, const std::string& text) { set(option, text.c_str()); }

@@ -11,6 +11,8 @@
 #include <memory>
 #include <stdexcept>
 
+#include "tools/common/lazy_library.h"
+
 namespace quorate::tools {
 namespace {
 
@@ -21,12 +23,13 @@ constexpr unsigned kIdleSeconds = 5;
 MHD_Result on_request(void* handler, MHD_Connection* connection, const char* path, const char*, const char*,
                       const char*, size_t*, void**) {
   auto [status, body] = (*static_cast<ProbeServer::Handler*>(handler))(path);
-  MHD_Response* response = MHD_create_response_from_buffer(body.size(), body.data(), MHD_RESPMEM_MUST_COPY);
+  MHD_Response* response =
+      QUORATE_MHD(create_response_from_buffer)(body.size(), body.data(), MHD_RESPMEM_MUST_COPY);
   if (response == nullptr) return MHD_NO;
-  MHD_add_response_header(response, "Content-Type", "text/plain; version=0.0.4");
-  MHD_add_response_header(response, "Connection", "close");
-  const MHD_Result result = MHD_queue_response(connection, status, response);
-  MHD_destroy_response(response);
+  QUORATE_MHD(add_response_header)(response, "Content-Type", "text/plain; version=0.0.4");
+  QUORATE_MHD(add_response_header)(response, "Connection", "close");
+  const MHD_Result result = QUORATE_MHD(queue_response)(connection, status, response);
+  QUORATE_MHD(destroy_response)(response);
   return result;
 }
 
@@ -61,15 +64,16 @@ ProbeServer::ProbeServer(const std::string& ip, int port, Handler handler) : han
     throw std::runtime_error("cannot listen at port " + std::to_string(port) + " of " + ip + ": " +
                              strerror(errno) + "; choose a free port, and an IP address of this machine");
   // The daemon closes the socket.
-  daemon_ = MHD_start_daemon(MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_ITC, 0, nullptr, nullptr, on_request,
-                             &handler_,                                     //
-                             MHD_OPTION_LISTEN_SOCKET, fd,                  //
-                             MHD_OPTION_CONNECTION_LIMIT, kMaxConnections,  //
-                             MHD_OPTION_CONNECTION_TIMEOUT, kIdleSeconds, MHD_OPTION_END);
+  daemon_ =
+      QUORATE_MHD(start_daemon)(MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_ITC, 0, nullptr, nullptr, on_request,
+                                &handler_,                                     //
+                                MHD_OPTION_LISTEN_SOCKET, fd,                  //
+                                MHD_OPTION_CONNECTION_LIMIT, kMaxConnections,  //
+                                MHD_OPTION_CONNECTION_TIMEOUT, kIdleSeconds, MHD_OPTION_END);
   if (daemon_ == nullptr)
     throw std::runtime_error("cannot serve probes; raise the limits on threads and open files");
 }
 
-ProbeServer::~ProbeServer() { MHD_stop_daemon(daemon_); }
+ProbeServer::~ProbeServer() { QUORATE_MHD(stop_daemon)(daemon_); }
 
 }  // namespace quorate::tools

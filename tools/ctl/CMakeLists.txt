@@ -30,6 +30,18 @@ endif()
 target_link_options(quorate_ctl INTERFACE -Wl,--exclude-libs,libcrypto.a)
 
 add_executable(quoratectl main.cc)
+# Loading gRPC's 48 shared libraries takes longer than most commands. Archives that come first replace them.
+# OpenSSL and the resolver stay shared, for the system's security updates. TSan's suppressions name shared libraries.
+find_library(QUORATE_STATIC_GRPC libgrpc++.a)
+if(QUORATE_STATIC_GRPC AND NOT QUORATE_SANITIZE)
+  find_package(OpenSSL 3 REQUIRED)
+  get_filename_component(folder ${QUORATE_STATIC_GRPC} DIRECTORY)
+  set(archives grpc++ grpc gpr upb* address_sorting re2 protobuf absl_*)
+  list(TRANSFORM archives REPLACE ".+" "${folder}/lib\\0.a")
+  file(GLOB archives ${archives})
+  target_link_libraries(quoratectl PRIVATE -Wl,--as-needed -Wl,--start-group $<TARGET_FILE:quorate_ctl>
+    $<TARGET_FILE:quorate_client> $<TARGET_FILE:quorate_client_proto> ${archives} -Wl,--end-group OpenSSL::SSL)
+endif()
 target_link_libraries(quoratectl PRIVATE quorate_ctl)
 target_link_options(quoratectl PRIVATE -Wl,--disable-new-dtags)
 set_target_properties(quoratectl PROPERTIES

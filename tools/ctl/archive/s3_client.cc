@@ -55,8 +55,9 @@ struct S3Client::Transfer {
 
   std::string header(const char* name) const {
     curl_header* found = nullptr;
-    return curl_easy_header(curl->handle(), name, 0, CURLH_HEADER, -1, &found) == CURLHE_OK ? found->value
-                                                                                            : "";
+    return QUORATE_CURL(easy_header)(curl->handle(), name, 0, CURLH_HEADER, -1, &found) == CURLHE_OK
+               ? found->value
+               : "";
   }
   bool has_enough() const { return request.limit != 0 && delivered >= request.limit; }
 
@@ -217,8 +218,8 @@ void S3Client::perform(Transfer& transfer) {
   if (reply.status != 0) has_responded_ = true;
   long connections = 0;
   curl_off_t connect_us = 0;
-  curl_easy_getinfo(curl.handle(), CURLINFO_NUM_CONNECTS, &connections);
-  curl_easy_getinfo(curl.handle(), CURLINFO_PRETRANSFER_TIME_T, &connect_us);
+  QUORATE_CURL(easy_getinfo)(curl.handle(), CURLINFO_NUM_CONNECTS, &connections);
+  QUORATE_CURL(easy_getinfo)(curl.handle(), CURLINFO_PRETRANSFER_TIME_T, &connect_us);
   if (reply.status != 0 && connections != 0)
     connect_seconds_ = std::clamp<long>(2 * connect_us / 1'000'000, kMinConnectSeconds, kMaxConnectSeconds);
   const Xml error = reply.body.find("<Error") == std::string::npos ? Xml() : parse_xml(reply.body);
@@ -241,7 +242,7 @@ bool S3Client::can_correct(const Transfer& transfer) {
   const std::string& code = transfer.reply.code;
   if (code == "ExpiredToken" || code == "TokenRefreshRequired") return credentials_.expire();
   const time_t server_time =
-      code == "RequestTimeTooSkewed" ? curl_getdate(transfer.header("Date").c_str(), nullptr) : -1;
+      code == "RequestTimeTooSkewed" ? QUORATE_CURL(getdate)(transfer.header("Date").c_str(), nullptr) : -1;
   if (server_time > 0) clock_offset_ = server_time - time(nullptr);
   return server_time > 0;
 }

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "console/embed/files.h"
+#include "tools/common/lazy_library.h"
 
 namespace quorate::ctl::console {
 namespace {
@@ -90,7 +91,7 @@ class Exchange {
   Exchange(const Server& server, MHD_Connection* connection) : server_(server), connection_(connection) {}
 
   std::string header(const char* name) const {
-    const char* value = MHD_lookup_connection_value(connection_, MHD_HEADER_KIND, name);
+    const char* value = QUORATE_MHD(lookup_connection_value)(connection_, MHD_HEADER_KIND, name);
     return value != nullptr ? value : "";
   }
 
@@ -112,28 +113,29 @@ class Exchange {
       JsonResponse response = server_.api_.call(path, body_, server_.stop_.get_token());
       return send({response.status, kJson, std::move(response.body)});
     }
-    const int socket = MHD_get_connection_info(connection_, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    const int socket =
+        QUORATE_MHD(get_connection_info)(connection_, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     auto* body = new WatchBody(server_.api_.watch(body_, server_.stop_.get_token()), socket);
-    MHD_Response* response = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 64u << 10, WatchBody::read,
-                                                               body, WatchBody::destroy);
+    MHD_Response* response = QUORATE_MHD(create_response_from_callback)(
+        MHD_SIZE_UNKNOWN, 64u << 10, WatchBody::read, body, WatchBody::destroy);
     // Otherwise nginx holds back the events until its buffer is full.
-    if (response != nullptr) MHD_add_response_header(response, "x-accel-buffering", "no");
+    if (response != nullptr) QUORATE_MHD(add_response_header)(response, "x-accel-buffering", "no");
     return queue(200, kJson, response);
   }
 
   MHD_Result send(page::Response response) {
-    return queue(
-        response.status, response.content_type,
-        MHD_create_response_from_buffer(response.body.size(), response.body.data(), MHD_RESPMEM_MUST_COPY));
+    return queue(response.status, response.content_type,
+                 QUORATE_MHD(create_response_from_buffer)(response.body.size(), response.body.data(),
+                                                          MHD_RESPMEM_MUST_COPY));
   }
 
   MHD_Result queue(unsigned status, const char* content_type, MHD_Response* response) {
     if (response == nullptr) return MHD_NO;
-    MHD_add_response_header(response, "content-type", content_type);
+    QUORATE_MHD(add_response_header)(response, "content-type", content_type);
     for (const page::Header& field : page::kHeaders)
-      MHD_add_response_header(response, field.name, field.value);
-    const MHD_Result result = MHD_queue_response(connection_, status, response);
-    MHD_destroy_response(response);
+      QUORATE_MHD(add_response_header)(response, field.name, field.value);
+    const MHD_Result result = QUORATE_MHD(queue_response)(connection_, status, response);
+    QUORATE_MHD(destroy_response)(response);
     return result;
   }
 
@@ -149,11 +151,11 @@ Server::Server(const Context& context, uint16_t port, std::string user)
   address.sin_port = htons(port);
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   constexpr unsigned kFlags = MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_ITC;
-  daemon_ = MHD_start_daemon(kFlags, port, nullptr, nullptr, Exchange::on_request, this,  //
-                             MHD_OPTION_SOCK_ADDR, &address,                              //
-                             MHD_OPTION_CONNECTION_LIMIT, kMaxConnections,                //
-                             MHD_OPTION_CONNECTION_TIMEOUT, kIdleSeconds,                 //
-                             MHD_OPTION_NOTIFY_COMPLETED, Exchange::on_end, nullptr, MHD_OPTION_END);
+  daemon_ = QUORATE_MHD(start_daemon)(kFlags, port, nullptr, nullptr, Exchange::on_request, this,  //
+                                      MHD_OPTION_SOCK_ADDR, &address,                              //
+                                      MHD_OPTION_CONNECTION_LIMIT, kMaxConnections,                //
+                                      MHD_OPTION_CONNECTION_TIMEOUT, kIdleSeconds,                 //
+                                      MHD_OPTION_NOTIFY_COMPLETED, Exchange::on_end, nullptr, MHD_OPTION_END);
   if (daemon_ == nullptr)
     throw Failure(kError, "cannot listen at port " + std::to_string(port) + " of 127.0.0.1: " +
                               strerror(errno) + "; choose another --port, or leave it out");
@@ -161,11 +163,11 @@ Server::Server(const Context& context, uint16_t port, std::string user)
 
 Server::~Server() {
   stop_.request_stop();
-  MHD_stop_daemon(daemon_);
+  QUORATE_MHD(stop_daemon)(daemon_);
 }
 
 std::string Server::url() const {
-  const uint16_t port = MHD_get_daemon_info(daemon_, MHD_DAEMON_INFO_BIND_PORT)->port;
+  const uint16_t port = QUORATE_MHD(get_daemon_info)(daemon_, MHD_DAEMON_INFO_BIND_PORT)->port;
   return join({"http://127.0.0.1:", std::to_string(port), root_, std::string(page::kPath)}, "");
 }
 

@@ -69,14 +69,15 @@ struct Page {
 int64_t date_of(const curl_slist* fields, std::string_view name) {
   for (const curl_slist* field = fields; field != nullptr; field = field->next) {
     if (std::string_view(field->data).starts_with(name))
-      return std::max<int64_t>(curl_getdate(field->data + name.size(), nullptr), 0);
+      return std::max<int64_t>(QUORATE_CURL(getdate)(field->data + name.size(), nullptr), 0);
   }
   return 0;
 }
 
 std::optional<Expiry> expiry_of_chain(CURL* curl) {
   curl_certinfo* chain = nullptr;
-  if (curl_easy_getinfo(curl, CURLINFO_CERTINFO, &chain) != CURLE_OK || chain == nullptr) return std::nullopt;
+  if (QUORATE_CURL(easy_getinfo)(curl, CURLINFO_CERTINFO, &chain) != CURLE_OK || chain == nullptr)
+    return std::nullopt;
   std::vector<Expiry> expiries;
   for (int i = 0; i < chain->num_of_certs; ++i) {
     const int64_t begin = date_of(chain->certinfo[i], "Start date:");

@@ -55,7 +55,7 @@ Clock::time_point deadline_after(std::chrono::nanoseconds timeout) {
 std::string escape(std::string_view text) {
   if (text.empty()) return {};
   const std::unique_ptr<char, decltype(&curl_free)> escaped(
-      curl_easy_escape(nullptr, text.data(), static_cast<int>(text.size())), curl_free);
+      QUORATE_CURL(easy_escape)(nullptr, text.data(), static_cast<int>(text.size())), QUORATE_CURL(free));
   if (!escaped) throw RequestError("client: the request is too large");
   return escaped.get();
 }
@@ -119,13 +119,13 @@ class Exchange {
     curl_.set(CURLOPT_PREREQDATA, &reply_);
     if (const CURLcode code = curl_.option_error(); code != CURLE_OK)
       throw RequestError("client: libcurl refuses the request: " + curl_.error_text(code));
-    curl_multi_add_handle(multi_.get(), curl_.handle());
+    QUORATE_CURL(multi_add_handle)(multi_.get(), curl_.handle());
   }
-  ~Exchange() { curl_multi_remove_handle(multi_.get(), curl_.handle()); }
+  ~Exchange() { QUORATE_CURL(multi_remove_handle)(multi_.get(), curl_.handle()); }
 
   // The response must begin by `begin_by`, and end by `end_by`. A watch only has to connect by `begin_by`.
   Reply run(Clock::time_point begin_by, Clock::time_point end_by) {
-    for (int running = 0; curl_multi_perform(multi_.get(), &running) == CURLM_OK && running > 0;) {
+    for (int running = 0; QUORATE_CURL(multi_perform)(multi_.get(), &running) == CURLM_OK && running > 0;) {
       const bool has_begun = request_.is_watch ? reply_.connected : curl_.status() != 0;
       const Clock::duration left = (has_begun ? end_by : std::min(begin_by, end_by)) - Clock::now();
       if (left <= Clock::duration::zero()) {
@@ -135,15 +135,15 @@ class Exchange {
         return std::move(reply_);
       }
       const auto wait = std::min<Clock::duration>(left, std::chrono::minutes(1));
-      curl_multi_poll(multi_.get(), nullptr, 0, std::chrono::ceil<std::chrono::milliseconds>(wait).count(),
-                      nullptr);
+      QUORATE_CURL(multi_poll)
+      (multi_.get(), nullptr, 0, std::chrono::ceil<std::chrono::milliseconds>(wait).count(), nullptr);
     }
     int queued = 0;
-    const CURLMsg* done = curl_multi_info_read(multi_.get(), &queued);
+    const CURLMsg* done = QUORATE_CURL(multi_info_read)(multi_.get(), &queued);
     const CURLcode code = done != nullptr ? done->data.result : CURLE_FAILED_INIT;
     reply_.status = curl_.status();
     curl_header* header = nullptr;
-    if (curl_easy_header(curl_.handle(), "X-Etcd-Index", 0, CURLH_HEADER, -1, &header) == CURLHE_OK)
+    if (QUORATE_CURL(easy_header)(curl_.handle(), "X-Etcd-Index", 0, CURLH_HEADER, -1, &header) == CURLHE_OK)
       reply_.index = to_uint(header->value).value_or(0);
     if (code != CURLE_OK) reply_.error = describe(code);
     reply_.unreachable = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST;
@@ -188,7 +188,7 @@ class Exchange {
 
   std::string describe(CURLcode code) const {
     long system_error = 0;
-    curl_easy_getinfo(curl_.handle(), CURLINFO_OS_ERRNO, &system_error);
+    QUORATE_CURL(easy_getinfo)(curl_.handle(), CURLINFO_OS_ERRNO, &system_error);
     if (code == CURLE_COULDNT_CONNECT && system_error != 0) {
       std::string cause = std::strerror(static_cast<int>(system_error));
       cause[0] = static_cast<char>(std::tolower(cause[0]));
@@ -206,7 +206,8 @@ class Exchange {
   const Request& request_;
   Reply reply_;
   tools::Curl curl_;
-  const std::unique_ptr<CURLM, decltype(&curl_multi_cleanup)> multi_{curl_multi_init(), curl_multi_cleanup};
+  const std::unique_ptr<CURLM, decltype(&curl_multi_cleanup)> multi_{QUORATE_CURL(multi_init)(),
+                                                                     QUORATE_CURL(multi_cleanup)};
 };
 
 // The start of a body that is not what was expected, on one line.
