@@ -69,6 +69,8 @@ const std::vector<NamedWorkload>& named_workloads() {
       {"list-stream", "A RangeStream of 150,000 values of 4 KiB, without Quorate's record cache",
        "list --keys=150000 --val-size=4096 --limit=150000 --stream --conns=1 --clients=1 --total=5 "
        "--no-cache"},
+      {"list-stream-cached", "A repeated RangeStream of 50,000 values of 4 KiB, which fit that cache",
+       "list --keys=50000 --val-size=4096 --limit=50000 --stream --conns=1 --clients=1 --total=10"},
       {"list-json", "The same as list-cached, over JSON", list(" --protocol=json")},
       {"list-sparse", "Lists of 4,000 uncached values of 200 bytes, written between values of 16 kB",
        "list --keys=4000 --limit=4000 --val-size=200 --filler-size=16000 --conns=4 --clients=4 --no-cache"},
@@ -328,6 +330,8 @@ class Trial {
       cluster_.settle(settle_);
     }
 
+    if (command == "list" && plan_.shape.total != 0 && !plan_.arguments.on("cold")) list_once();
+
     const WrittenBytes before{cluster_.device_written_bytes(), cluster_.written_bytes()};
     const uint64_t put_before = workload_->put_bytes;
     const EngineFigures engine(cluster_);
@@ -362,6 +366,13 @@ class Trial {
       sample.warnings.push_back(format("no figures for compaction: %s", failure.what()));
     }
     cluster_.check_alive();
+  }
+
+  // A load that counts its lists has no warm-up by time. Each server's first list fills its caches.
+  void list_once() {
+    Session session(cluster_.target(target_options(plan_.arguments)));
+    const Result result = bench::run(session, *workload_, {.total = 1});
+    if (!result.errors.empty()) throw Failure("the first list failed: " + result.errors.begin()->first);
   }
 
   Result load() {
