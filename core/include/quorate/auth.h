@@ -16,6 +16,10 @@
 
 namespace quorate {
 
+// The base64 of "*", a hash that no password has. A UserAdd with it as `hashedPassword` stores it, and its
+// `password` is ignored. etcd hashes that password instead, so a client sends a random one.
+inline constexpr std::string_view kLockedPasswordHash = "Kg==";
+
 // Who a client is, as a plugin has established it.
 struct Principal {
   std::string name;

@@ -144,6 +144,15 @@ TEST_F(EndedCredentials, NobodyLogsInWithAnEmptyPassword) {
   EXPECT_EQ(try_login("robot", "secret"), "");
 }
 
+TEST_F(EndedCredentials, NobodyLogsInAsALockedUserUntilAPasswordIsSet) {
+  const api::AuthUserAddRequest locked{
+      .name = "robot", .password = "x", .hashedPassword = kLockedPasswordHash};
+  ASSERT_EQ(as(root, Id::kAuthUserAdd, locked), "");
+  for (const char* password : {"x", "*", "Kg==", ""}) EXPECT_EQ(try_login("robot", password), kBadLogin);
+  set_password("robot", "secret");
+  EXPECT_EQ(try_login("robot", "secret"), "");
+}
+
 TEST_F(EndedCredentials, AReasonThatQuotesAnUnknownNameIsWithheldAsAWhole) {
   const auto writer = plugin::make<ClientCall>();
   server::ServiceContext& context = replica(member).context();

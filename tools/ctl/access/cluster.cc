@@ -5,6 +5,7 @@
 #include <span>
 
 #include "client/internal/reason.h"
+#include "quorate/auth.h"
 #include "tools/ctl/private_files.h"
 #include "tools/ctl/terminal.h"
 #include "tools/ctl/text.h"
@@ -111,8 +112,9 @@ Status send_step(const Context& context, const Step& step) {
   };
   switch (step.kind) {
     case Step::kAddUser: {
-      // A hash alone would save the server's work, but etcd ignores it and would accept the empty password.
+      // The hash saves a member 60 ms of bcrypt. etcd ignores it, and would accept an empty password.
       pb::AuthUserAddRequest request;
+      request.set_hashedpassword(std::string(kLockedPasswordHash));
       request.set_password(random_text(2));
       request.mutable_options()->set_no_password(false);
       return named("Auth/UserAdd", request, step.user);

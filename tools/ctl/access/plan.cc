@@ -11,7 +11,7 @@ namespace {
 // A role must not gain a right while a user holds it who is to lose it, and must have lost its surplus rights
 // before a new user gets it. Within those rules, rights are given before others are taken.
 enum StageName {
-  kAddUsers,  // alone, because each costs the server a password hash
+  kAddUsers,  // alone, because each costs etcd a password hash
   kAddRoles,
   kRevokeEarly,
   kWidenEarly,

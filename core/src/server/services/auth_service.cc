@@ -48,6 +48,7 @@ void propose_request(ServiceContext& context, Ref<UnaryCall> call, Change change
 
 bool needs_hash(const api::AuthUserAddRequest& r) {
   if (r.options != nullptr && r.options->no_password) return false;
+  if (r.hashedPassword == kLockedPasswordHash) return false;
   return !r.password.empty() || r.hashedPassword.empty();
 }
 bool needs_hash(const api::AuthUserChangePasswordRequest& r) { return !r.password.empty(); }
