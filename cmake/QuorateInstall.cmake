@@ -19,7 +19,7 @@ foreach(document README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE NOTI
   install(FILES ${PROJECT_SOURCE_DIR}/${document} DESTINATION share/doc/quorate)
 endforeach()
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION share/doc/quorate COMPONENT sdk)
-foreach(folder plugins x509 packaging scripts/soak.d)
+foreach(folder plugins libs/x509 packaging scripts/soak.d)
   get_filename_component(parent share/doc/quorate/${folder} DIRECTORY)
   install(DIRECTORY ${PROJECT_SOURCE_DIR}/${folder} DESTINATION ${parent} FILES_MATCHING PATTERN README.md)
 endforeach()

@@ -1,61 +1,13 @@
-quorate_part(server DEFAULT)
-# What the program links dynamically, its plugins find before their own versions of it. So it links static libraries
-# where the system has them.
-find_library(QUORATE_BOOST_OPTIONS NAMES libboost_program_options.a boost_program_options NAMES_PER_DIR)
-if(QUORATE_BOOST_OPTIONS MATCHES "\\.a$")
-  set(Boost_USE_STATIC_LIBS ON)
+if(NOT TARGET quorate_settings)  # libs/ has reported it
+  return()
 endif()
-quorate_need_package(Boost 1.81 COMPONENTS program_options)
-quorate_need_header(QUORATE_OPENSSL_INCLUDE openssl/evp.h)
-quorate_need_library(QUORATE_CRYPTO crypto PREFER_STATIC)
-quorate_need_library(QUORATE_STATIC_z z PREFER_STATIC)
-quorate_need_library(QUORATE_CRYPT crypt PREFER_STATIC)
-quorate_need_library(QUORATE_YAML_CPP yaml-cpp PREFER_STATIC)
-# Debian 13's libcrypto.a calls zlib and zstd.
-set(compressors "")
-if(QUORATE_CRYPTO MATCHES "\\.a$")
-  quorate_need_package(PkgConfig)
-  pkg_check_modules(CRYPTO QUIET libcrypto)
-  foreach(name z zstd)
-    if(name IN_LIST CRYPTO_STATIC_LIBRARIES)
-      quorate_need_library(QUORATE_STATIC_${name} ${name} PREFER_STATIC)
-      list(APPEND compressors ${QUORATE_STATIC_${name}} -Wl,--exclude-libs,lib${name}.a)
-    endif()
-  endforeach()
-endif()
-set(include_directories ${QUORATE_OPENSSL_INCLUDE})
-foreach(header cereal/cereal.hpp toml++/toml.h yaml-cpp/yaml.h crypt.h zlib.h)
-  string(MAKE_C_IDENTIFIER QUORATE_INCLUDE_${header} variable)
-  quorate_need_header(${variable} ${header})
-  list(APPEND include_directories ${${variable}})
-endforeach()
-# The allocator, for the plugins as well: see process/memory.h. A sanitizer brings its own.
-add_library(quorate_allocator INTERFACE)
-if(NOT QUORATE_SANITIZE)
-  quorate_need_library(QUORATE_JEMALLOC jemalloc)
-  target_link_libraries(quorate_allocator INTERFACE ${QUORATE_JEMALLOC})
-  execute_process(COMMAND ${CMAKE_NM} -D ${QUORATE_JEMALLOC} OUTPUT_VARIABLE symbols ERROR_QUIET)
-  if(symbols MATCHES " T free\n" AND NOT symbols MATCHES " T aligned_alloc\n")
-    target_sources(quorate_allocator INTERFACE ${PROJECT_SOURCE_DIR}/packaging/aligned_alloc.cc)
-  endif()
-endif()
-target_include_directories(quorate_core SYSTEM PUBLIC ${Boost_INCLUDE_DIRS} ${QUORATE_INCLUDE_cereal_cereal_hpp})
 
-# Each folder is the library quorate_host_<folder>, and its CMakeLists.txt says what that links. A tool links only
-# those that it needs. The program and the tests link all of them, as quorate_host.
+# All but the files at the top, for the program and for tests.
 add_library(quorate_host INTERFACE)
-foreach(folder address auth base bridge command_line config loader log loop net offline plugins process proxy serve
-               watchdog)
-  set(library quorate_host_${folder})
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*.cc)
-  add_library(${library} STATIC ${sources})
-  target_include_directories(${library} PUBLIC ${PROJECT_SOURCE_DIR})
-  target_include_directories(${library} SYSTEM PUBLIC ${include_directories})
-  target_link_libraries(${library} PRIVATE Boost::headers)
-  target_compile_definitions(${library} PRIVATE BOOST_DLL_USE_STD_FS
-    QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
-  add_subdirectory(${folder})
-  target_link_libraries(quorate_host INTERFACE ${library})
+target_link_libraries(quorate_host INTERFACE quorate_offline quorate_proxy)
+foreach(folder auth plugins process serve)
+  quorate_add_folder(quorate_host_${folder} ${folder})
+  target_link_libraries(quorate_host INTERFACE quorate_host_${folder})
 endforeach()
 
 find_package(Git QUIET)
@@ -75,7 +27,7 @@ if(GIT_FOUND)
   endif()
 endif()
 
-add_executable(quorate main.cc start.cc member.cc)
+add_executable(quorate main.cc member.cc migrate.cc start.cc)
 quorate_optimise_less(quorate)
 set_property(SOURCE main.cc PROPERTY COMPILE_DEFINITIONS
   QUORATE_VERSION="${PROJECT_VERSION}" QUORATE_GIT_SHA="${git_sha}")

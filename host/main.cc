@@ -8,18 +8,18 @@
 #include <string>
 #include <vector>
 
-#include "host/base/descriptors.h"
-#include "host/loader/loader_seal.h"
 #include "host/member.h"
-#include "host/offline/migrate.h"
+#include "host/migrate.h"
 #include "host/plugins/installed.h"
-#include "host/plugins/plugin_settings.h"
-#include "host/process/output.h"
-#include "host/process/service_user.h"
 #include "host/process/setup.h"
-#include "host/process/signals.h"
-#include "host/proxy/gateway.h"
 #include "host/start.h"
+#include "libs/io/base/descriptors.h"
+#include "libs/loader/loader_seal.h"
+#include "libs/process/output.h"
+#include "libs/process/service_user.h"
+#include "libs/process/signals.h"
+#include "libs/proxy/gateway.h"
+#include "libs/settings/plugin_settings.h"
 
 namespace quorate::host {
 namespace {

@@ -1,8 +1,8 @@
 // Connects the loop, the sockets, the plugins and the node; runs them, and stops them.
 #pragma once
 
-#include "host/config/config.h"
-#include "host/config/plugins_toml.h"
+#include "libs/settings/config.h"
+#include "libs/settings/plugins_toml.h"
 
 namespace quorate::host {
 

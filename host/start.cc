@@ -5,15 +5,15 @@
 #include <algorithm>
 
 #include "console/embed/files.h"
-#include "host/config/config_auth.h"
-#include "host/config/config_discovery.h"
-#include "host/config/config_tls.h"
-#include "host/config/source_flags.h"
-#include "host/log/crash_report.h"
-#include "host/offline/restore.h"
-#include "host/process/data_folders.h"
-#include "host/process/output.h"
-#include "host/process/startup_errors.h"
+#include "libs/io/log/crash_report.h"
+#include "libs/offline/restore.h"
+#include "libs/process/data_folders.h"
+#include "libs/process/output.h"
+#include "libs/process/startup_errors.h"
+#include "libs/settings/config_auth.h"
+#include "libs/settings/config_discovery.h"
+#include "libs/settings/config_tls.h"
+#include "libs/settings/source_flags.h"
 #include "quorate/offline.h"
 
 namespace quorate::host {

@@ -4,11 +4,11 @@
 
 #include <optional>
 
-#include "host/net/auth_offload.h"
 #include "host/plugins/plugins.h"
 #include "host/serve/limits_file.h"
 #include "host/serve/listeners.h"
 #include "host/serve/source_dialer.h"
+#include "libs/io/net/auth_offload.h"
 
 namespace quorate::host {
 

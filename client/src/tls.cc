@@ -13,10 +13,10 @@
 #include <thread>
 #include <utility>
 
-#include "x509/chain.h"
-#include "x509/issue.h"
-#include "x509/names.h"
-#include "x509/pem.h"
+#include "libs/x509/chain.h"
+#include "libs/x509/issue.h"
+#include "libs/x509/names.h"
+#include "libs/x509/pem.h"
 
 namespace quorate::client {
 namespace {

@@ -1,3 +1,3 @@
 # Calls the auth plugins, and checks passwords.
-target_link_libraries(quorate_host_auth PUBLIC quorate_host_base quorate_host_watchdog
+target_link_libraries(quorate_host_auth PUBLIC quorate_loader
   PRIVATE ${QUORATE_CRYPT})

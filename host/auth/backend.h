@@ -4,7 +4,7 @@
 #include <map>
 #include <memory>
 
-#include "host/log/audit_log.h"
+#include "libs/io/log/audit_log.h"
 #include "quorate/auth.h"
 #include "quorate/runtime.h"
 

@@ -4,7 +4,7 @@
 #include <atomic>
 
 #include "host/auth/open_calls.h"
-#include "host/auth/result.h"
+#include "libs/loader/auth_result.h"
 #include "quorate/plugin/auth_login.h"
 #include "quorate/plugin/auth_revocation.h"
 

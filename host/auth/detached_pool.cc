@@ -6,7 +6,7 @@
 #include <system_error>
 #include <thread>
 
-#include "host/loop/lanes.h"
+#include "libs/io/loop/lanes.h"
 
 namespace quorate::host {
 

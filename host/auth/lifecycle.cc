@@ -1,7 +1,7 @@
 #include "host/auth/lifecycle.h"
 
 #include "host/auth/exception_barrier.h"
-#include "host/log/log.h"
+#include "libs/io/log/log.h"
 #include "quorate/plugin/auth_lifecycle.h"
 
 namespace quorate::host {

@@ -5,9 +5,9 @@
 #include <atomic>
 #include <utility>
 
-#include "host/log/log.h"
-#include "host/watchdog/hang_rule.h"
-#include "host/watchdog/probe.h"
+#include "libs/io/log/log.h"
+#include "libs/io/watchdog/hang_rule.h"
+#include "libs/io/watchdog/probe.h"
 
 namespace quorate::host {
 

@@ -5,8 +5,8 @@
 #include <filesystem>
 #include <set>
 
-#include "host/config/flags_values.h"
-#include "host/loader/loader.h"
+#include "libs/loader/loader.h"
+#include "libs/settings/flags_values.h"
 
 namespace quorate::host {
 namespace {

@@ -9,9 +9,9 @@
 #include <new>
 #include <system_error>
 
-#include "host/loader/guarded_engine.h"
-#include "host/process/output.h"
-#include "host/process/signals.h"
+#include "libs/loader/guarded_engine.h"
+#include "libs/process/output.h"
+#include "libs/process/signals.h"
 
 namespace quorate::host {
 namespace {

@@ -10,9 +10,9 @@
 #include <sstream>
 
 #include "flow/buffer_pool.h"
-#include "host/net/net.h"
 #include "host/serve/channel_metrics.h"
 #include "host/serve/limits_file.h"
+#include "libs/io/net/net.h"
 #include "quorate/plugin/auth_channel.h"
 
 namespace quorate::host {

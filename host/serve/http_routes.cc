@@ -7,7 +7,7 @@
 #include "gateway/json_api.h"
 #include "gateway/monitoring.h"
 #include "gateway/v2_api.h"
-#include "host/base/sha256.h"
+#include "libs/io/base/sha256.h"
 
 namespace quorate::host {
 namespace {

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "gateway/router.h"
-#include "host/config/config.h"
 #include "host/serve/host_metrics.h"
+#include "libs/settings/config.h"
 #include "quorate/node.h"
 
 namespace quorate::host {

@@ -7,11 +7,11 @@
 #include <sstream>
 #include <utility>
 
-#include "host/base/sha256.h"
-#include "host/config/config_file.h"
-#include "host/config/flags_values.h"
-#include "host/config/limits_toml.h"
-#include "host/loop/lanes.h"
+#include "libs/io/base/sha256.h"
+#include "libs/io/loop/lanes.h"
+#include "libs/settings/config_file.h"
+#include "libs/settings/flags_values.h"
+#include "libs/settings/limits_toml.h"
 
 namespace quorate::host {
 namespace {

@@ -9,7 +9,7 @@
 #include <string>
 #include <thread>
 
-#include "host/log/log.h"
+#include "libs/io/log/log.h"
 #include "quorate/caller_limits.h"
 
 namespace quorate::host {

@@ -1,7 +1,7 @@
 #include "host/serve/peer_dialer.h"
 
 #include "base/limits.h"
-#include "host/config/config_urls.h"
+#include "libs/settings/config_urls.h"
 #include "peer/link.h"
 
 namespace quorate::host {

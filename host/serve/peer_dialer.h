@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "host/net/net.h"
+#include "libs/io/net/net.h"
 #include "quorate/dialer.h"
 
 namespace quorate::host {

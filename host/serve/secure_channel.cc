@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "host/loop/lanes.h"
-#include "host/net/net.h"
+#include "libs/io/loop/lanes.h"
+#include "libs/io/net/net.h"
 #include "quorate/plugin/auth_channel_health.h"
 
 namespace quorate::host {

@@ -5,8 +5,8 @@
 #include <mutex>
 #include <thread>
 
-#include "host/config/config.h"
 #include "host/plugins/plugins.h"
+#include "libs/settings/config.h"
 #include "quorate/plugin/auth_channel.h"
 
 namespace quorate::host {

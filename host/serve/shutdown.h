@@ -3,9 +3,9 @@
 
 #include <functional>
 
-#include "host/log/log.h"
-#include "host/loop/loop.h"
-#include "host/net/net.h"
+#include "libs/io/log/log.h"
+#include "libs/io/loop/loop.h"
+#include "libs/io/net/net.h"
 #include "quorate/node.h"
 
 namespace quorate::host {

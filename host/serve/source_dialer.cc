@@ -1,8 +1,8 @@
 #include "host/serve/source_dialer.h"
 
 #include "base/limits.h"
-#include "host/config/config_file.h"
-#include "host/config/source_flags.h"
+#include "libs/settings/config_file.h"
+#include "libs/settings/source_flags.h"
 
 namespace quorate::host {
 namespace {
@@ -84,16 +84,6 @@ Status body_of(const std::string& response, const Status& closed, std::string* b
   return {};
 }
 
-// The plugin names its options, which are not these flags.
-Status with_flag_names(const Status& status) {
-  std::string text = status.text();
-  for (const std::string_view prefix : {"--peer-client-", "--peer-"}) {
-    for (size_t at = text.find(prefix); at != text.npos; at = text.find(prefix))
-      text.replace(at, prefix.size(), "--standby-");
-  }
-  return status.ok() ? status : Status(status.code(), text);
-}
-
 }  // namespace
 
 Status HostSourceDialer::open(const Config& config, const PluginsConfig& plugin_config, Plugins* plugins,
@@ -104,13 +94,13 @@ Status HostSourceDialer::open(const Config& config, const PluginsConfig& plugin_
     if (plugin_config.transports[i].request.name == "grpc") grpc_ = transports[i].get();
   }
   if (grpc_ == nullptr) return {Code::kInvalid, "--standby-of needs transport-grpc; add it to plugins.toml"};
-  const auto options = source_tls_options(config);
-  if (!options) return {};
-  Status status = plugins->create_again(plugin_config, "tls", *options, &tls_);
+  const std::optional<PluginRequest> tls = source_tls_plugin(config);
+  if (!tls) return {};
+  Status status = plugins->create_again(plugin_config, *tls, &tls_);
   if (status.code() == Code::kNotFound)
     return {Code::kInvalid, "--standby-of: an https URL needs the plugin auth-tls in plugins.toml"};
   if (status.ok()) status = channel_.open(tls_.get(), check_only);
-  return with_flag_names(status);
+  return with_standby_flag_names(status);
 }
 
 void HostSourceDialer::use(Executor* executor, Net* net) {

@@ -5,7 +5,7 @@
 #include "identity_warnings.h"
 #include "quorate/plugin/json_string.h"
 
-#include "x509/issue.h"
+#include "libs/x509/issue.h"
 
 namespace quorate::tls {
 namespace {

@@ -1,6 +1,6 @@
 #include "file_health.h"
 
-#include "x509/names.h"
+#include "libs/x509/names.h"
 
 namespace quorate::tls {
 namespace {

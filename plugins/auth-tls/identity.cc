@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <list>
 
-#include "x509/names.h"
+#include "libs/x509/names.h"
 
 namespace quorate::tls {
 namespace {

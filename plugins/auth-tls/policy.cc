@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <ctime>
 
-#include "x509/names.h"
+#include "libs/x509/names.h"
 
 namespace quorate::tls {
 namespace {

@@ -6,11 +6,11 @@
 
 #include <mutex>
 
+#include "libs/x509/chain.h"
+#include "libs/x509/pem.h"
 #include "options.h"
 #include "quorate/plugin/auth_channel.h"
 #include "trust_domains.h"
-#include "x509/chain.h"
-#include "x509/pem.h"
 
 namespace quorate::tls {
 

@@ -4,7 +4,7 @@
 
 #include <set>
 
-#include "x509/certificate.h"
+#include "libs/x509/certificate.h"
 
 namespace quorate::tls {
 

@@ -1,5 +1,5 @@
 // The bridge between a transport and core, with each side's iterations run by hand.
-#include "host/bridge/bridge.h"
+#include "libs/io/bridge/bridge.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // The limit on open files: how it is divided, and a real server under low limits.
-#include "host/base/descriptors.h"
+#include "libs/io/base/descriptors.h"
 
 #include <filesystem>
 

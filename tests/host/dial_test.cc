@@ -4,8 +4,8 @@
 #include <mutex>
 
 #include "base/limits.h"
-#include "host/net/resolver.h"
 #include "host/serve/peer_dialer.h"
+#include "libs/io/net/resolver.h"
 #include "support/host/net_fixture.h"
 #include "support/plugin_host.h"
 

@@ -1,4 +1,4 @@
-#include "host/loop/loop.h"
+#include "libs/io/loop/loop.h"
 
 #include <gtest/gtest.h>
 #include <pthread.h>
@@ -19,7 +19,7 @@
 #include <thread>
 #include <vector>
 
-#include "host/loop/timers.h"
+#include "libs/io/loop/timers.h"
 
 namespace quorate::host {
 namespace {

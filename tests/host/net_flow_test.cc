@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <map>
 
-#include "host/net/read_pace.h"
+#include "libs/io/net/read_pace.h"
 #include "quorate/plugin/transport_room.h"
 #include "support/host/net_fixture.h"
 

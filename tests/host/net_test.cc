@@ -1,4 +1,4 @@
-#include "host/net/net.h"
+#include "libs/io/net/net.h"
 
 #include <netinet/tcp.h>
 #include <sched.h>

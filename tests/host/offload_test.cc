@@ -1,8 +1,8 @@
-#include "host/loop/offload.h"
+#include "libs/io/loop/offload.h"
 
 #include <gtest/gtest.h>
 
-#include "host/loop/loop.h"
+#include "libs/io/loop/loop.h"
 
 namespace quorate::host {
 namespace {

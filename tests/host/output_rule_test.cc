@@ -1,5 +1,5 @@
 // What an iteration of the loop sends, by what it has read.
-#include "host/loop/output_rule.h"
+#include "libs/io/loop/output_rule.h"
 
 #include "support/host/net_fixture.h"
 

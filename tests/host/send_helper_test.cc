@@ -5,7 +5,7 @@
 #include <fstream>
 #include <random>
 
-#include "host/net/send_helper.h"
+#include "libs/io/net/send_helper.h"
 #include "support/host/net_fixture.h"
 
 namespace quorate::host::test {

@@ -2,13 +2,13 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "host/net/deadline_timer.h"
-#include "host/net/handshake_limiter.h"
-#include "host/net/offer_table.h"
-#include "host/net/secure_layer.h"
-#include "host/net/sniff.h"
-#include "host/net/socket_input.h"
-#include "host/net/socket_output.h"
+#include "libs/io/net/deadline_timer.h"
+#include "libs/io/net/handshake_limiter.h"
+#include "libs/io/net/offer_table.h"
+#include "libs/io/net/secure_layer.h"
+#include "libs/io/net/sniff.h"
+#include "libs/io/net/socket_input.h"
+#include "libs/io/net/socket_output.h"
 #include "support/host/echo_transport.h"
 #include "support/manual_executor.h"
 

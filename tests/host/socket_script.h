@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "host/net/connection.h"
+#include "libs/io/net/connection.h"
 #include "support/trace.h"
 
 namespace quorate::host::script {

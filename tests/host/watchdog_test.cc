@@ -5,8 +5,8 @@
 #include <optional>
 #include <thread>
 
-#include "host/watchdog/hang_rule.h"
-#include "host/watchdog/probe.h"
+#include "libs/io/watchdog/hang_rule.h"
+#include "libs/io/watchdog/probe.h"
 #include "support/process.h"
 
 namespace quorate::host {

@@ -11,7 +11,7 @@ ENTRY = "@ core/a.cc\n- if (a && b)\n+ if (a && b && !QUORATE_MUTANT(1))\n    ru
 
 class Table(unittest.TestCase):
     def test_every_entry_applies(self):
-        self.assertIn("QUORATE_MUTANT(100)", patches.patched_files()["x509/chain.cc"])
+        self.assertIn("QUORATE_MUTANT(100)", patches.patched_files()["libs/x509/chain.cc"])
 
     def test_the_list_has_exactly_the_mutants_of_the_entries(self):
         page = (patches.ROOT / patches.TABLE / "README.md").read_text()

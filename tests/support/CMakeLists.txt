@@ -1,7 +1,7 @@
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 add_library(quorate_test_support STATIC ${sources})
 target_include_directories(quorate_test_support PUBLIC ${PROJECT_SOURCE_DIR}/tests)
-target_link_libraries(quorate_test_support PUBLIC quorate_fault_files quorate_host_bridge GTest::gtest GTest::gmock)
+target_link_libraries(quorate_test_support PUBLIC quorate_fault_files quorate_io_bridge GTest::gtest GTest::gmock)
 # Where the plugins are that a NodeRig and a ClusterRig load.
 target_compile_definitions(quorate_test_support PRIVATE QUORATE_BINARY_DIR="${PROJECT_BINARY_DIR}")
 set_property(SOURCE case_selection.cc

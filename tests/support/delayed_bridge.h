@@ -2,7 +2,7 @@
 // time.
 #pragma once
 
-#include "host/bridge/bridge.h"
+#include "libs/io/bridge/bridge.h"
 #include "support/dice.h"
 
 namespace quorate::test {

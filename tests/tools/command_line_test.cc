@@ -1,5 +1,5 @@
 // The shared flag syntax, and that each program follows it.
-#include "host/command_line/command_line.h"
+#include "libs/command_line/command_line.h"
 
 #include <gtest/gtest.h>
 

@@ -4,7 +4,7 @@
 
 #include <filesystem>
 
-#include "host/process/startup_errors.h"
+#include "libs/process/startup_errors.h"
 #include "support/process_server/server.h"
 #include "support/tools/ctl_run.h"
 

@@ -18,8 +18,8 @@ target_compile_options(quorate_bench PRIVATE -O2)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
   target_compile_options(quorate_bench PRIVATE -Wno-restrict)
 endif()
-target_link_libraries(quorate_bench PRIVATE quorate_sdk quorate_host_command_line quorate_tools_common
-  OpenSSL::SSL OpenSSL::Crypto quorate_host_base quorate_host_loader
+target_link_libraries(quorate_bench PRIVATE quorate_sdk quorate_command_line quorate_tools_common
+  OpenSSL::SSL OpenSSL::Crypto quorate_io_base quorate_loader
   nlohmann_json::nlohmann_json ${QUORATE_BENCH_NGHTTP2})
 
 # The assembler embeds the report's page. Its hash tells a compiler cache when it changes.

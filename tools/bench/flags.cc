@@ -4,7 +4,7 @@
 #include <charconv>
 #include <optional>
 
-#include "host/command_line/command_line.h"
+#include "libs/command_line/command_line.h"
 #include "quorate/plugin/duration.h"
 
 namespace quorate::bench {

@@ -5,8 +5,7 @@ quorate_need_part(server)
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 list(FILTER sources EXCLUDE REGEX "/(main|runner|libc_wrappers|fault_files)\\.cc$")
 add_library(quorate_check STATIC ${sources})
-target_link_libraries(quorate_check PUBLIC quorate_fault_files quorate_host_address quorate_host_auth
-  quorate_host_loader quorate_host_command_line)
+target_link_libraries(quorate_check PUBLIC quorate_fault_files quorate_loader quorate_command_line)
 quorate_optimise_less(quorate_check)
 
 # The simulated disk, on which most tests run too.

@@ -9,8 +9,8 @@
 #include <set>
 #include <stdexcept>
 
-#include "host/command_line/command_line.h"
-#include "host/loader/loader.h"
+#include "libs/command_line/command_line.h"
+#include "libs/loader/loader.h"
 #include "tools/check/runner.h"
 #include "tools/check/suite.h"
 

@@ -5,7 +5,7 @@
 #include <thread>
 
 #include "gateway/json_syntax.h"
-#include "host/base/machine.h"
+#include "libs/io/base/machine.h"
 #include "quorate/plugin/secret.h"
 #include "tools/check/watch/secrets.h"
 #include "tools/common/hex.h"

@@ -14,7 +14,7 @@ add_library(quorate_ctl STATIC ${sources})
 target_include_directories(quorate_ctl PUBLIC ${PROJECT_SOURCE_DIR})
 set_property(SOURCE commands.cc main.cc
   PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
-target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_tools_common quorate_host_offline quorate_console
+target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_tools_common quorate_offline quorate_console
   nlohmann_json::nlohmann_json ${QUORATE_ZSTD} ${QUORATE_LIBYAML} ${QUORATE_LIBZIP})
 quorate_optimise_less(quorate_ctl)
 # `setup` writes the alert rules, because Prometheus's machine need not have our package.

@@ -5,7 +5,7 @@
 
 #include "api/ids.h"
 #include "client/internal/reason.h"
-#include "host/config/config_urls.h"
+#include "libs/settings/config_urls.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/long_call.h"
 #include "tools/ctl/member_names.h"

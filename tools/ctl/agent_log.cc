@@ -1,6 +1,6 @@
 #include "tools/ctl/agent_log.h"
 
-#include "host/log/log.h"
+#include "libs/io/log/log.h"
 #include "tools/ctl/terminal.h"
 
 namespace quorate::ctl {

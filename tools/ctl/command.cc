@@ -7,8 +7,8 @@
 #include <numeric>
 #include <utility>
 
-#include "host/command_line/command_line.h"
-#include "host/config/flags_values.h"
+#include "libs/command_line/command_line.h"
+#include "libs/settings/flags_values.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/help.h"
 #include "tools/ctl/terminal.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "host/config/srv.h"
+#include "libs/settings/srv.h"
 #include "tools/ctl/command.h"
 #include "tools/ctl/terminal.h"
 #include "tools/ctl/text.h"

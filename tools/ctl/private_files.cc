@@ -8,7 +8,7 @@
 #include <cstdio>
 #include <cstring>
 
-#include "host/loader/loader_file.h"
+#include "libs/loader/loader_file.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/text.h"
 

@@ -6,13 +6,13 @@
 
 #include "auth/auth_store.h"
 #include "backup/database.h"
-#include "host/base/machine.h"
-#include "host/base/sha256.h"
-#include "host/offline/offline.h"
-#include "host/offline/restore.h"
+#include "libs/io/base/machine.h"
+#include "libs/io/base/sha256.h"
+#include "libs/offline/restore.h"
 #include "server/disk/origin.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/healthy_member.h"
+#include "tools/ctl/offline.h"
 #include "tools/ctl/salvage_report.h"
 #include "tools/ctl/snapshot_file.h"
 #include "tools/ctl/terminal.h"
@@ -88,16 +88,16 @@ class ScratchDirectory {
   const SignalHandler signals_;
 };
 
-host::StoppedPaths stopped_paths(const Arguments& arguments, const std::string& data) {
+StoppedPaths stopped_paths(const Arguments& arguments, const std::string& data) {
   if (data.empty()) throw Failure(kBadArguments, "--data-dir is empty; name a directory");
   return {data, arguments.text("wal-dir"), arguments.text("plugins")};
 }
 
-SavedMember save_stopped(const host::StoppedPaths& paths, const ScratchDirectory& scratch,
-                         const Append& append, Salvage salvage = Salvage::kNo) {
+SavedMember save_stopped(const StoppedPaths& paths, const ScratchDirectory& scratch, const Append& append,
+                         Salvage salvage = Salvage::kNo) {
   const ProgressBar bar("Saving");
   SavedMember saved;
-  require_ok(host::save_offline(paths, scratch.path(), salvage, append, &saved));
+  require_ok(save_offline(paths, scratch.path(), salvage, append, &saved));
   return saved;
 }
 
@@ -227,7 +227,7 @@ int defrag_offline(const Arguments& arguments) {
   if (arguments.boolean("cluster"))
     throw Failure(kBadArguments, "--data-dir cannot be combined with --cluster");
   const ProgressBar bar("Defragmenting");
-  require_ok(host::defragment_offline(stopped_paths(arguments, arguments.text("data-dir"))));
+  require_ok(defragment_offline(stopped_paths(arguments, arguments.text("data-dir"))));
   return 0;
 }
 
@@ -287,7 +287,7 @@ int snapshot_restore(const Arguments& arguments) {
     bar->set(bytes, total);
   };
   Restored restored;
-  const plugin::Status status = host::restore_offline(flags, options, show, &directory, &restored);
+  const plugin::Status status = restore_offline(flags, options, show, &directory, &restored);
   bar.reset();
   require_ok(status);
   print_error("Snapshot restored to " + directory + "\n");

@@ -8,8 +8,8 @@
 #include <cstring>
 #include <filesystem>
 
-#include "host/base/machine.h"
-#include "host/base/sha256.h"
+#include "libs/io/base/machine.h"
+#include "libs/io/base/sha256.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/terminal.h"
 

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <future>
 
-#include "host/config/system_info.h"
+#include "libs/settings/system_info.h"
 #include "support/plugins/member.h"
 
 namespace quorate::test {

@@ -13,7 +13,7 @@
 #include <thread>
 
 #include "backup/database.h"
-#include "host/base/machine.h"
+#include "libs/io/base/machine.h"
 #include "support/cluster/cluster.h"
 #include "tools/ctl/archive/expiry.h"
 #include "tools/ctl/archive/times.h"

@@ -1,7 +1,7 @@
 // Damages each kind of file of a member that has released part of its log. The server and each offline
 // command must give exactly the data, or refuse by name and change no file.
 #include "core/backup/continuous.h"
-#include "host/base/sha256.h"
+#include "libs/io/base/sha256.h"
 #include "quorate/offline.h"
 #include "support/dice.h"
 #include "support/offline_rig.h"

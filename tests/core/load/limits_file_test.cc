@@ -1,7 +1,7 @@
 // The text of --limits-file, and which limit applies to whom.
 #include <gtest/gtest.h>
 
-#include "host/config/limits_toml.h"
+#include "libs/settings/limits_toml.h"
 #include "load/limiter.h"
 
 namespace quorate::test {

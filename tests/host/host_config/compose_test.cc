@@ -3,7 +3,7 @@
 
 #include <filesystem>
 
-#include "host/config/config.h"
+#include "libs/settings/config.h"
 #include "support/process.h"
 
 namespace quorate::test::compose {

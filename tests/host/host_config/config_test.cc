@@ -1,5 +1,5 @@
 // From flags, environment and YAML to a checked configuration.
-#include "host/config/config.h"
+#include "libs/settings/config.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

@@ -13,8 +13,8 @@
 #include <map>
 #include <thread>
 
-#include "host/config/config_discovery.h"
 #include "host/host_config/node_run.h"
+#include "libs/settings/config_discovery.h"
 
 namespace quorate::host {
 namespace {

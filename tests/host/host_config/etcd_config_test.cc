@@ -1,10 +1,10 @@
 // A configuration that etcd 3.7.1 starts with also starts Quorate, and a mistake is named with its cure.
 #include <gtest/gtest.h>
 
-#include "host/config/config.h"
-#include "host/config/plugins_toml.h"
-#include "host/config/system_info.h"
-#include "host/plugins/plugin_settings.h"
+#include "libs/settings/config.h"
+#include "libs/settings/plugin_settings.h"
+#include "libs/settings/plugins_toml.h"
+#include "libs/settings/system_info.h"
 #include "support/process.h"
 
 namespace quorate::host {

@@ -4,8 +4,8 @@
 #include <fstream>
 #include <set>
 
-#include "host/config/config.h"
-#include "host/config/flags_parse.h"
+#include "libs/settings/config.h"
+#include "libs/settings/flags_parse.h"
 #include "support/process.h"
 
 namespace quorate::host {

@@ -1,5 +1,5 @@
 // The log: the shape of lines, and outputs that do not take them.
-#include "host/log/log.h"
+#include "libs/io/log/log.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

@@ -7,8 +7,8 @@
 
 #include <filesystem>
 
-#include "host/config/plugins_toml.h"
 #include "host/host_config/node_run.h"
+#include "libs/settings/plugins_toml.h"
 
 namespace quorate::test {
 namespace {

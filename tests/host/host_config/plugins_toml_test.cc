@@ -1,5 +1,5 @@
 // plugins.toml: every key, every error, and where it is looked for.
-#include "host/config/plugins_toml.h"
+#include "libs/settings/plugins_toml.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -7,7 +7,7 @@
 
 #include <map>
 
-#include "host/config/config_file.h"
+#include "libs/settings/config_file.h"
 #include "support/process.h"
 
 namespace quorate::host {

@@ -1,7 +1,7 @@
 // The flags for distributed tracing. Nothing here connects to an address.
 #include <gtest/gtest.h>
 
-#include "host/config/config.h"
+#include "libs/settings/config.h"
 
 namespace quorate::host::tracing_flags {
 namespace {

@@ -11,7 +11,7 @@
 #include <sstream>
 #include <string>
 
-#include "host/loader/loader.h"
+#include "libs/loader/loader.h"
 #include "quorate/plugin/storage.h"
 
 namespace quorate::host::test {

@@ -1,5 +1,5 @@
 // Plugins that load, whatever built them.
-#include "host/loader/loader.h"
+#include "libs/loader/loader.h"
 
 #include <iostream>
 

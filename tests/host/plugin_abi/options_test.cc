@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "host/loader/config_services.h"
+#include "libs/loader/config_services.h"
 
 namespace quorate::plugin {
 namespace {

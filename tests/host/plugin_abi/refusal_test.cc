@@ -10,9 +10,9 @@
 #include <thread>
 
 #include "abi_fixture.h"
-#include "host/loader/loader_file.h"
-#include "host/loader/loader_seal.h"
-#include "host/loader/loader_trial.h"
+#include "libs/loader/loader_file.h"
+#include "libs/loader/loader_seal.h"
+#include "libs/loader/loader_trial.h"
 
 namespace quorate::host::test {
 namespace {

@@ -2,10 +2,10 @@
 #include <filesystem>
 #include <future>
 
-#include "host/address/host_names.h"
-#include "host/loader/config_services.h"
-#include "host/net/auth_offload.h"
 #include "host/serve/peer_dialer.h"
+#include "libs/io/address/host_names.h"
+#include "libs/io/net/auth_offload.h"
+#include "libs/loader/config_services.h"
 #include "record.h"
 #include "runtime/posix_files.h"
 #include "runtime/system.h"
@@ -343,7 +343,7 @@ TEST_F(ChannelTest, IntermediatesArePresentedOrTrusted) {
   EXPECT_FALSE(accepts(serve(mutual({{"client-crl-file", dir / "crl"}})), options));
 }
 
-// x509/README.md says how to record the verdicts again.
+// libs/x509/README.md says how to record the verdicts again.
 TEST_F(ChannelTest, CertificatesGetEtcdsVerdicts) {
   namespace qt = quorate::test;
   const std::vector<qt::Arrangement> all = qt::make_arrangements();

@@ -1,11 +1,11 @@
 // The system's look-ups, by which a peer's certificate is compared with its address.
-#include "host/address/host_names.h"
+#include "libs/io/address/host_names.h"
 
 #include <gtest/gtest.h>
 
 #include <sstream>
 
-#include "host/address/slow_results.h"
+#include "libs/io/address/slow_results.h"
 
 namespace quorate::host {
 namespace {

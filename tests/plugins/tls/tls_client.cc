@@ -8,7 +8,7 @@
 #include <csignal>
 #include <stdexcept>
 
-#include "host/address/address.h"
+#include "libs/io/address/address.h"
 
 namespace quorate::test {
 

@@ -1,5 +1,5 @@
 // The verifier without a handshake. tests/plugins/tls compares it with etcd on many more arrangements.
-#include "x509/chain.h"
+#include "libs/x509/chain.h"
 
 #include <gtest/gtest.h>
 

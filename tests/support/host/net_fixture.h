@@ -13,8 +13,8 @@
 
 #include "echo_transport.h"
 #include "flow/buffer_pool.h"
-#include "host/address/address.h"
-#include "host/net/net.h"
+#include "libs/io/address/address.h"
+#include "libs/io/net/net.h"
 
 namespace quorate::host::test {
 

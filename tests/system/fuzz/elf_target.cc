@@ -6,7 +6,7 @@
 
 #include <cstring>
 
-#include "host/loader/loader_elf.h"
+#include "libs/loader/loader_elf.h"
 #include "system/fuzz/target.h"
 
 namespace quorate::fuzz {

@@ -4,11 +4,11 @@
 #include <gtest/gtest.h>
 #include <openssl/err.h>
 
+#include "libs/x509/chain.h"
+#include "libs/x509/names.h"
+#include "libs/x509/pem.h"
 #include "support/tls/pki.h"
 #include "system/fuzz/target.h"
-#include "x509/chain.h"
-#include "x509/names.h"
-#include "x509/pem.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define QUORATE_CHECKS_LEAKS

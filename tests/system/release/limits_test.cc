@@ -1,7 +1,7 @@
 // A release's limits file keeps its meaning. make-data runs these tests with the release's own server.
 #include <gtest/gtest.h>
 
-#include "host/config/limits_toml.h"
+#include "libs/settings/limits_toml.h"
 #include "system/release/client.h"
 
 namespace quorate::test {

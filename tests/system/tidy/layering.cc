@@ -154,18 +154,10 @@ Verdict judge_host(const Include& inc) {
   return {};
 }
 
-// The folders of the host that a tool may include.
-bool is_offered_to_tool(std::string_view path, std::string_view header) {
-  constexpr std::array<std::string_view, 4> kToChecker = {"host/address/", "host/auth/", "host/base/",
-                                                          "host/loader/"};
-  constexpr std::array<std::string_view, 5> kToCtl = {"host/base/", "host/config/", "host/loader/",
-                                                      "host/log/", "host/offline/"};
-  if (starts_with(path, "tools/common/")) return false;
-  return starts_with(header, "host/command_line/") ||
-         (starts_with(path, "tools/bench/") && starts_with(header, "host/base/")) ||
-         (starts_with(path, "tools/bench/engine/") && starts_with(header, "host/loader/")) ||
-         (starts_with(path, "tools/check/") && any_prefix(header, kToChecker)) ||
-         (starts_with(path, "tools/ctl/") && any_prefix(header, kToCtl));
+// The libraries that a tool may include. None of them runs a member's sockets.
+bool is_offered_to_tool(std::string_view header) {
+  constexpr std::array<std::string_view, 3> kOfServers = {"libs/io/net/", "libs/io/bridge/", "libs/proxy/"};
+  return !any_prefix(header, kOfServers);
 }
 
 Verdict judge_tool(std::string_view path, const Include& inc) {
@@ -173,8 +165,7 @@ Verdict judge_tool(std::string_view path, const Include& inc) {
   const std::string_view tool = path.substr(0, path.find('/', std::string_view("tools/").size()) + 1);
   if (any_prefix(inc.name, kOfTests)) return "a tool builds without the tests";
   if (starts_with(inc.name, "client/src/")) return "client/src is private; see client/internal";
-  if (starts_with(inc.name, "host/") && !is_offered_to_tool(path, inc.name))
-    return "the host does not offer this header to this tool";
+  if (!is_offered_to_tool(inc.name)) return "a tool builds without the server's sockets";
   if (starts_with(inc.name, "tools/") && !starts_with(inc.name, tool) &&
       !starts_with(inc.name, "tools/common/"))
     return "tools share only tools/common";
@@ -202,27 +193,33 @@ Verdict judge_client(std::string_view path, const Include& inc) {
 // The certificate rules that the server's TLS plugin and the client library share depend on neither.
 Verdict judge_x509(const Include& inc) {
   if (inc.name == "quorate/plugin/system_cas.h") return {};  // needs no library
-  if (inc.angled ? is_std(inc.name) || starts_with(inc.name, "openssl/") : starts_with(inc.name, "x509/"))
+  if (inc.angled ? is_std(inc.name) || starts_with(inc.name, "openssl/")
+                 : starts_with(inc.name, "libs/x509/"))
     return {};
-  return "x509/ includes only itself, OpenSSL and the standard library";
+  return "libs/x509/ includes only itself, OpenSSL and the standard library";
 }
 
 Verdict judge(std::string_view path, const Include& inc) {
   if (starts_with(inc.name, "tools/") && !starts_with(path, "tools/") && !starts_with(path, "tests/"))
     return "only tools and tests include tools/";
-  if (starts_with(path, "x509/")) return judge_x509(inc);
-  if (starts_with(inc.name, "x509/"))
+  if (starts_with(inc.name, "host/") && !starts_with(path, "host/") && !starts_with(path, "tests/"))
+    return "only tests include the host";
+  if (starts_with(path, "libs/x509/")) return judge_x509(inc);
+  if (starts_with(inc.name, "libs/x509/"))
     return starts_with(path, "plugins/auth-tls/") || path == "client/src/tls.cc" ||
                    starts_with(path, "tools/ctl/local_cluster/") || starts_with(path, "tools/ctl/setup/") ||
                    starts_with(path, "tests/")
                ? Verdict()
-               : "only auth-tls, the client's tls.cc, setup and local-cluster use x509/";
+               : "only auth-tls, the client's tls.cc, setup and local-cluster use libs/x509/";
+  if (starts_with(inc.name, "libs/") &&
+      (starts_with(path, "core/") || starts_with(path, "plugins/") || starts_with(path, "libs/raftlib/")))
+    return "the core and the plugins include no other library of libs/";
   if (starts_with(path, "core/include/quorate/plugin/")) return judge_sdk(inc);
   if (starts_with(path, "core/")) return judge_core(path, inc);
-  if (starts_with(path, "raftlib/include/"))
+  if (starts_with(path, "libs/raftlib/include/"))
     return inc.angled && is_std(inc.name) ? Verdict()
                                           : "the Raft library's header includes only the standard library";
-  if (starts_with(path, "raftlib/")) return judge_core(path, inc);
+  if (starts_with(path, "libs/raftlib/")) return judge_core(path, inc);
   // For the size of a page.
   if (path == "plugins/transport-grpc/session_memory.cc" && inc.name == "unistd.h") return {};
   // It wraps a function of its own backend (ADR 15).
@@ -231,7 +228,7 @@ Verdict judge(std::string_view path, const Include& inc) {
     std::string_view rest = path.substr(8);
     return judge_plugin(rest.substr(0, rest.find('/')), inc);
   }
-  if (starts_with(path, "host/")) return judge_host(inc);
+  if (starts_with(path, "host/") || starts_with(path, "libs/")) return judge_host(inc);
   if (starts_with(path, "client/") || starts_with(path, "docs/examples/client/"))
     return judge_client(path, inc);
   if (starts_with(path, "tools/")) return judge_tool(path, inc);
@@ -246,7 +243,7 @@ std::vector<std::string> include_roots(std::string_view path) {
     return {"core/include", plugin, plugin + "/src", "plugins"};
   }
   if (starts_with(path, "core/")) return {"core/include", "core/src"};
-  if (starts_with(path, "host/")) return {"core/include", "core/src", "host", ""};
+  if (starts_with(path, "host/") || starts_with(path, "libs/")) return {"core/include", "core/src", ""};
   return {"core/include", "core/src",    "tests",   "host", "host/src",
           "host/include", "tools/bench", "plugins", ""};
 }
@@ -267,8 +264,8 @@ bool is_generated(const Tree& tree, std::string_view name) {
 bool include_exists(const Tree& tree, std::string_view path, std::string_view name) {
   if (tree.has(join(folder_of(path), name))) return true;
   if (starts_with(name, "quorate/client/") && tree.has(join("client/include", name))) return true;
-  if (name == "quorate/raftlib.h" && tree.has(join("raftlib/include", name))) return true;
-  if (starts_with(name, "x509/") && tree.has(std::string(name))) return true;
+  if (name == "quorate/raftlib.h" && tree.has(join("libs/raftlib/include", name))) return true;
+  if (starts_with(name, "libs/x509/") && tree.has(std::string(name))) return true;
   for (const std::string& root : include_roots(path))
     if (tree.has(join(root, name))) return true;
   return is_generated(tree, name);
@@ -279,8 +276,7 @@ void check_tool_build(const File& file, Findings* findings) {
   for (std::string_view line : lines_of(file.content)) {
     ++number;
     const std::string code = std::string(line.substr(0, line.find('#'))) + " ";
-    for (const char* name :
-         {"quorate_host ", "quorate_host)", "quorate_host_net", "quorate_host_serve", "/tests"}) {
+    for (const char* name : {"quorate_host", "quorate_io_net", "/tests"}) {
       if (code.find(name) != code.npos)
         findings->push_back(
             {file.path, number, "layering", "a tool builds without the server and the tests"});
@@ -314,10 +310,11 @@ Findings check_folders(const Tree& tree) {
        "server/",
        {"services/", "standby/", "rpc/", "leases/", "integrity/", "member/", "replication/", "disk/",
         "state/"}},
-      {"host/",
-       "host/",
-       {"proxy/", "serve/", "offline/", "plugins/", "process/", "auth/", "config/", "loader/", "net/",
-        "bridge/", "address/", "watchdog/", "loop/", "log/", "base/", "command_line/"}}};
+      {"host/", "host/", {"serve/", "plugins/", "process/", "auth/"}},
+      {"libs/",
+       "libs/",
+       {"proxy/", "offline/", "process/", "settings/", "loader/", "io/net/", "io/bridge/", "io/address/",
+        "io/watchdog/", "io/loop/", "io/log/", "io/base/", "command_line/", "x509/", "raftlib/"}}};
   constexpr int kUnknown = -1;
   const auto rank = [](const Order& order, std::string_view name) {
     if (name.find('/') == std::string_view::npos) return 0;

@@ -13,7 +13,7 @@ using Findings = std::vector<Finding>;
 // Layering: who may include what.
 Findings check_layering(const Tree& tree);
 Findings check_includes_exist(const Tree& tree);
-// The order of the folders of the server and the host, and the size of every folder of core/ and host/.
+// The order of the folders of the server, the host and the libraries.
 Findings check_folders(const Tree& tree);
 // The components of replication do not know the classes that assemble or drive them, and have no friends.
 // Nor do the parts of the watch hub, and handlers choose no route.

@@ -66,8 +66,8 @@ TEST(Folders, AFolderIncludesOnlyThoseBelowIt) {
   EXPECT_TRUE(refuses(check_folders, service, "#include \"server/server.h\"\n"));
   EXPECT_TRUE(accepts(check_folders, service, "#include \"server/rpc/call.h\"\n"));
   EXPECT_TRUE(refuses(check_folders, "core/src/server/state/txn.cc", "#include \"server/rpc/call.h\"\n"));
-  EXPECT_TRUE(refuses(check_folders, "host/net/net.cc", "#include \"host/config/config.h\"\n"));
-  EXPECT_TRUE(accepts(check_folders, "host/main.cc", "#include \"host/config/config.h\"\n"));
+  EXPECT_TRUE(refuses(check_folders, "libs/io/net/net.cc", "#include \"libs/settings/config.h\"\n"));
+  EXPECT_TRUE(accepts(check_folders, "host/main.cc", "#include \"libs/settings/config.h\"\n"));
   EXPECT_TRUE(refuses(check_folders, "host/misc/a.cc", "", 0));
 }
 
@@ -118,19 +118,22 @@ TEST(Folders, HoldAnyNumberOfSourceFiles) {
   EXPECT_TRUE(check_folders(tree).empty());
 }
 
-TEST(Layering, ToolsUseOnlyNarrowPartsOfTheHostAndTheClient) {
+TEST(Layering, ToolsUseLibrariesAndNotTheHost) {
   const auto include = [](const std::string& name) { return "#include \"" + name + "\"\n"; };
-  for (const char* name : {"host/offline/offline.h", "client/internal/reason.h", "tools/common/curl.h"})
+  for (const char* name : {"tools/ctl/offline.h", "client/internal/reason.h", "tools/common/curl.h"})
     EXPECT_TRUE(accepts(check_layering, "tools/ctl/a/b.cc", include(name))) << name;
-  for (const char* name : {"host/net/net.h", "client/src/retry.h", "tools/check/suite.h", "curl/curl.h"})
+  for (const char* name : {"libs/io/net/net.h", "client/src/retry.h", "tools/check/suite.h", "curl/curl.h"})
     EXPECT_TRUE(refuses(check_layering, "tools/ctl/a/b.cc", include(name))) << name;
-  EXPECT_TRUE(refuses(check_layering, "tools/bench/a.cc", include("host/loader/loader.h")));
+  for (const char* path : {"tools/bench/a.cc", "libs/offline/a.cc", "plugins/auth-jwt/a.cc", "core/src/a.cc"})
+    EXPECT_TRUE(refuses(check_layering, path, include("host/plugins/plugins.h"))) << path;
+  for (const char* path : {"plugins/auth-jwt/a.cc", "core/src/a.cc"})
+    EXPECT_TRUE(refuses(check_layering, path, include("libs/io/log/log.h"))) << path;
   EXPECT_TRUE(refuses(check_layering, "tools/common/a.cc", include("tools/ctl/text.h")));
   EXPECT_TRUE(refuses(check_layering, "host/main.cc", include("tools/common/hex.h")));
   EXPECT_TRUE(refuses(check_layering, "host/start.cc", include("server/disk/data_dir.h")));
   EXPECT_TRUE(accepts(check_layering, "host/start.cc", include("quorate/offline.h")));
   const char* build = "tools/ctl/CMakeLists.txt";
-  EXPECT_TRUE(accepts(check_layering, build, "target_link_libraries(a quorate_host_offline)\n"));
+  EXPECT_TRUE(accepts(check_layering, build, "target_link_libraries(a quorate_offline)\n"));
   EXPECT_TRUE(refuses(check_layering, build, "target_link_libraries(a quorate_host)\n"));
   EXPECT_TRUE(refuses(check_layering, build, "add_library(a ../../tests/support/a.cc)\n"));
 }
@@ -140,10 +143,10 @@ TEST(Layering, TheClientKeepsGrpcInOneFile) {
   EXPECT_TRUE(accepts(check_layering, "client/src/channel.cc", "#include <grpcpp/grpcpp.h>\n"));
   EXPECT_TRUE(refuses(check_layering, "client/src/watch.cc", "#include <grpcpp/grpcpp.h>\n"));
   EXPECT_TRUE(refuses(check_layering, "client/src/watch.cc", "#include \"base/assert.h\"\n"));
-  EXPECT_TRUE(accepts(check_layering, "client/src/tls.cc", "#include \"x509/chain.h\"\n"));
-  EXPECT_TRUE(refuses(check_layering, header, "#include \"x509/chain.h\"\n"));
-  EXPECT_TRUE(refuses(check_layering, "plugins/auth-jwt/a.cc", "#include \"x509/chain.h\"\n"));
-  EXPECT_TRUE(refuses(check_layering, "x509/chain.cc", "#include \"quorate/plugin/base.h\"\n"));
+  EXPECT_TRUE(accepts(check_layering, "client/src/tls.cc", "#include \"libs/x509/chain.h\"\n"));
+  EXPECT_TRUE(refuses(check_layering, header, "#include \"libs/x509/chain.h\"\n"));
+  EXPECT_TRUE(refuses(check_layering, "plugins/auth-jwt/a.cc", "#include \"libs/x509/chain.h\"\n"));
+  EXPECT_TRUE(refuses(check_layering, "libs/x509/chain.cc", "#include \"quorate/plugin/base.h\"\n"));
   EXPECT_TRUE(accepts(check_layering, header, "#include \"quorate/client/status.h\"\n"));
   EXPECT_TRUE(refuses(check_layering, header, "#include \"quorate/client/proto/rpc.pb.h\"\n"));
 }
@@ -362,7 +365,7 @@ TEST(Refusals, TheGuideListsThemInOrder) {
       "    {Refusal::kB, Code::kInvalid,\n     \"a \\\"long\\\" \"\n     \"text\"},\n";
   auto judge_guide = [&](const std::string& guide) {
     Tree tree;
-    tree.add("host/loader/loader_refusals.cc", table);
+    tree.add("libs/loader/loader_refusals.cc", table);
     tree.add("docs/develop/plugin-guide.md", guide);
     return check_refusals(tree);
   };
@@ -371,7 +374,7 @@ TEST(Refusals, TheGuideListsThemInOrder) {
   EXPECT_EQ(judge_guide("| `is {} now` | |\n| `a \"long\" text` | |\n").size(), 1u);
   EXPECT_EQ(judge_guide("").size(), 2u);
   EXPECT_EQ(judge(check_refusals, "docs/develop/plugin-guide.md", "").size(), 1u) << "no table";
-  EXPECT_EQ(judge(check_refusals, "host/loader/loader_refusals.cc", table).size(), 1u) << "no guide";
+  EXPECT_EQ(judge(check_refusals, "libs/loader/loader_refusals.cc", table).size(), 1u) << "no guide";
 }
 
 TEST(Scripts, BashReadsThem) {

@@ -171,7 +171,7 @@ Findings check_plugins(const Tree& tree) {
 }
 
 Findings check_refusals(const Tree& tree) {
-  const char* table = "host/loader/loader_refusals.cc";
+  const char* table = "libs/loader/loader_refusals.cc";
   const char* guide = "docs/develop/plugin-guide.md";
   const File* source = tree.find(table);
   const File* document = tree.find(guide);

@@ -8,7 +8,7 @@
 #include <set>
 
 #include "engine/library.h"
-#include "host/base/sha256.h"
+#include "libs/io/base/sha256.h"
 #include "tools/common/hex.h"
 
 namespace quorate::bench {

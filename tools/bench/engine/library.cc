@@ -1,6 +1,6 @@
 #include "engine/library.h"
 
-#include "host/loader/loader.h"
+#include "libs/loader/loader.h"
 
 namespace quorate::bench {
 

@@ -7,9 +7,9 @@
 #include "compare/disk.h"
 #include "compare/engine_figures.h"
 #include "compare/machine.h"
-#include "host/base/machine.h"
-#include "host/loader/config_services.h"
-#include "host/loader/loader.h"
+#include "libs/io/base/machine.h"
+#include "libs/loader/config_services.h"
+#include "libs/loader/loader.h"
 #include "quorate/plugin/storage.h"
 #include "quorate/plugin/storage_space.h"
 

@@ -9,8 +9,8 @@
 
 #include "backup/database.h"
 #include "client/proto.h"
-#include "host/base/machine.h"
-#include "host/base/sha256.h"
+#include "libs/io/base/machine.h"
+#include "libs/io/base/sha256.h"
 
 namespace quorate::bench {
 namespace {

@@ -1,7 +1,7 @@
 #include "tools/check/auth/instance.h"
 
-#include "host/address/host_names.h"
-#include "host/base/machine.h"
+#include "libs/io/address/host_names.h"
+#include "libs/io/base/machine.h"
 #include "quorate/plugin/auth_channel.h"
 #include "quorate/plugin/auth_channel_health.h"
 #include "tools/check/auth/requests.h"

@@ -2,7 +2,7 @@
 // a rule of Completion, or gives a secret away. All are [thread-safe].
 #pragma once
 
-#include "host/auth/result.h"
+#include "libs/loader/auth_result.h"
 #include "tools/check/auth/instance.h"
 
 namespace quorate::check::auth {

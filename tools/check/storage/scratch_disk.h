@@ -4,7 +4,7 @@
 // It is mounted in a private namespace on a loop device that frees itself, so nothing remains after a kill.
 #pragma once
 
-#include "host/loader/loader_file.h"
+#include "libs/loader/loader_file.h"
 #include "tools/check/storage/storage_harness.h"
 
 namespace quorate::check {

@@ -10,7 +10,7 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "host/base/machine.h"
+#include "libs/io/base/machine.h"
 #include "quorate/plugin/crc32c.h"
 
 namespace quorate::check {

@@ -4,8 +4,8 @@
 
 #include <cstring>
 
-#include "host/base/machine.h"
-#include "host/config/config_file.h"
+#include "libs/io/base/machine.h"
+#include "libs/settings/config_file.h"
 #include "tools/ctl/archive/restore.h"
 #include "tools/ctl/archive/service.h"
 #include "tools/ctl/archive/survey.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "backup/replay.h"
-#include "host/base/sha256.h"
+#include "libs/io/base/sha256.h"
 #include "tools/ctl/archive/start.h"
 #include "tools/ctl/archive/times.h"
 #include "tools/ctl/snapshot_file.h"

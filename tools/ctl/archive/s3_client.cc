@@ -4,7 +4,7 @@
 #include <random>
 #include <thread>
 
-#include "host/base/sha256.h"
+#include "libs/io/base/sha256.h"
 #include "tools/ctl/archive/object.h"
 #include "tools/ctl/text.h"
 

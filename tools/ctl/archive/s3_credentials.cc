@@ -3,7 +3,7 @@
 #include <unistd.h>
 #include <nlohmann/json.hpp>
 
-#include "host/config/config_file.h"
+#include "libs/settings/config_file.h"
 #include "tools/common/curl.h"
 #include "tools/ctl/archive/s3_text.h"
 #include "tools/ctl/archive/times.h"

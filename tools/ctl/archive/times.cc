@@ -6,7 +6,7 @@
 #include <ctime>
 #include <filesystem>
 
-#include "host/config/flags_values.h"
+#include "libs/settings/flags_values.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/text.h"
 

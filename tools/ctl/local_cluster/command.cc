@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <set>
 
-#include "host/loader/loader.h"
+#include "libs/loader/loader.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/local_cluster/directory.h"
 #include "tools/ctl/local_cluster/supervisor.h"

@@ -9,10 +9,10 @@
 #include <ctime>
 #include <fstream>
 
+#include "libs/x509/issue.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/private_files.h"
 #include "tools/ctl/text.h"
-#include "x509/issue.h"
 
 namespace quorate::ctl::local_cluster {
 namespace {

@@ -11,7 +11,7 @@
 #include <cstring>
 #include <fstream>
 
-#include "host/loader/loader_file.h"
+#include "libs/loader/loader_file.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/text.h"
 

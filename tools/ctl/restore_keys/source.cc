@@ -6,8 +6,8 @@
 #include <filesystem>
 
 #include "backup/database.h"
-#include "host/base/machine.h"
-#include "host/base/sha256.h"
+#include "libs/io/base/machine.h"
+#include "libs/io/base/sha256.h"
 #include "tools/ctl/terminal.h"
 #include "tools/ctl/text.h"
 

@@ -1,8 +1,8 @@
 #include "tools/ctl/setup/authorities.h"
 
+#include "libs/x509/pem.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/setup/files.h"
-#include "x509/pem.h"
 
 namespace quorate::ctl::setup {
 namespace {

@@ -4,8 +4,8 @@
 #include <filesystem>
 #include <set>
 
+#include "libs/x509/issue.h"
 #include "tools/ctl/setup/record.h"
-#include "x509/issue.h"
 
 namespace quorate::ctl::setup {
 

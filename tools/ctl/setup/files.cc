@@ -4,10 +4,10 @@
 #include <fstream>
 #include <sstream>
 
+#include "libs/x509/pem.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/private_files.h"
 #include "tools/ctl/text.h"
-#include "x509/pem.h"
 
 namespace quorate::ctl::setup {
 

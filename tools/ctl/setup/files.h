@@ -4,8 +4,8 @@
 #include <filesystem>
 #include <functional>
 
+#include "libs/x509/certificate.h"
 #include "tools/ctl/setup/settings.h"
-#include "x509/certificate.h"
 
 namespace quorate::ctl::setup {
 

@@ -7,12 +7,12 @@
 #include <mutex>
 #include <random>
 
-#include "host/config/config_file.h"
-#include "host/offline/offline.h"
+#include "libs/settings/config_file.h"
 #include "tools/common/probe_server.h"
 #include "tools/ctl/agent_log.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/members/cluster.h"
+#include "tools/ctl/offline.h"
 #include "tools/ctl/statefulset/probes.h"
 #include "tools/ctl/statefulset/server_flags.h"
 #include "tools/ctl/statefulset/volume.h"
@@ -232,7 +232,7 @@ class Agent {
 
   // Moves the data to the engine that plugins.toml names now. False if the pod is stopped first.
   bool migrate() {
-    const std::string engine = host::engine_to_migrate_to(flags_.plugins, volume_.data());
+    const std::string engine = engine_to_migrate_to(flags_.plugins, volume_.data());
     if (engine.empty()) return true;
     std::vector<std::string> argv = {flags_.common[0], "migrate", "--to=" + engine,
                                      "--data-dir=" + volume_.data().string()};

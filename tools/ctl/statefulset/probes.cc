@@ -3,7 +3,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "host/config/config_file.h"
+#include "libs/settings/config_file.h"
 #include "tools/common/curl.h"
 #include "tools/ctl/terminal.h"
 

@@ -6,7 +6,7 @@
 #include <cstring>
 #include <fstream>
 
-#include "host/config/config_file.h"
+#include "libs/settings/config_file.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/terminal.h"
 

@@ -5,8 +5,8 @@
 #include <thread>
 
 #include "client/internal/reason.h"
-#include "host/config/config_file.h"
 #include "inspect.pb.h"
+#include "libs/settings/config_file.h"
 #include "standby.pb.h"
 #include "telemetry/root_samples.h"
 #include "tools/ctl/status/read.h"

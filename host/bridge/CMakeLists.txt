@@ -1,2 +1,0 @@
-# Carries calls between the I/O threads and the loop. The simulator runs this too.
-target_link_libraries(quorate_host_bridge PUBLIC quorate_core)
