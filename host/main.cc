@@ -125,11 +125,10 @@ int run(const Purpose& purpose, Config& config, LogSink* log) {
 }
 
 void speak_plainly_in_a_terminal(Config* config) {
-  const auto is_given = [config](const char* flag) { return config->values.get(flag).given(); };
-  if (isatty(STDERR_FILENO) == 0 || is_given("log-format") || config->log.outputs.size() != 1) return;
+  if (isatty(STDERR_FILENO) == 0 || config->has_log_format || config->log.outputs.size() != 1) return;
   if (config->log.outputs[0] != "default" && config->log.outputs[0] != "stderr") return;
   config->log.format = LogFormat::kPlain;
-  if (!is_given("log-level")) config->log.level = LogLevel::kWarn;
+  if (!config->has_log_level) config->log.level = LogLevel::kWarn;
 }
 
 int run_with_flags(const std::vector<std::string>& arguments, const Purpose& purpose = {}) {

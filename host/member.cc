@@ -111,7 +111,7 @@ class Member {
     dialer_->dial_from(config_.peer_source);
     // As in etcd. Whoever forges the records can name a host for which a public CA gives them a certificate.
     if (parts_.has_discovered && !has_peer_ca(parts_.plugin_config))
-      dialer_->expect_name(config_.values.text("discovery-srv"));
+      dialer_->expect_name(config_.discovery_domain);
   }
 
   void make_net() {
@@ -127,7 +127,7 @@ class Member {
     net.min_peer_budget = 2 * parts_.peer_limits.budget;
     net.upload_budget = config_.node.budget.uploads();
     net.io_threads = config_.io_threads;
-    net.eager_io_threads = config_.values.boolean("io-threads-eager");
+    net.eager_io_threads = config_.eager_io_threads;
     net_ = std::make_unique<Net>(executor_.get(), nullptr, net);
     parts_.source.use(executor_.get(), net_.get());
   }
@@ -199,7 +199,7 @@ class Member {
     machine().files.pins().add(directory.wal_directory);
     wal_watchdog_.emplace(parts_.log,
                           options.wal_directory.empty() ? options.data_directory : options.wal_directory,
-                          std::chrono::nanoseconds(parts_.storage_timeout_ns));
+                          std::chrono::nanoseconds(config_.storage_timeout_ns));
     if (!config_.root_password.empty()) {
       if (Status s = bcrypt_hash(config_.root_password, bcrypt_cost(config_), &options.root_password_hash);
           !s.ok())

@@ -67,7 +67,7 @@ void give_to_owner(const std::string& path) {
 
 // The log of a terminal has only warnings by default, but the core's lines are the progress.
 LogSink* open_progress_log(const Config& config, LogSink* log) {
-  if (config.log.format != LogFormat::kPlain || config.values.get("log-level").given()) return log;
+  if (config.log.format != LogFormat::kPlain || config.has_log_level) return log;
   std::unique_ptr<LogSink> opened;
   return LogSink::open({.format = LogFormat::kPlain}, &opened).ok() ? opened.release() : log;
 }

@@ -25,12 +25,12 @@ using plugin::Status;
 // Completes *config from DNS if --discovery-srv asks for that. A restore always forms a new cluster.
 Status prepare_new_member(Config* config, bool has_identity, LogSink* log) {
   if (!config->node.standby.urls.empty() && !has_identity && !config->node.join_existing &&
-      config->values.text("restore-from").empty()) {
+      config->restore_from.empty()) {
     return {plugin::Code::kInvalid,
             "--standby-of: a new standby starts from a snapshot of its source; save one with `quoratectl "
             "snapshot save`, and give every member --restore-from with that file"};
   }
-  if (!has_identity && !config->node.join_existing && config->values.text("restore-from").empty()) {
+  if (!has_identity && !config->node.join_existing && config->restore_from.empty()) {
     if (Status s = check_new_cluster(*config); !s.ok()) return s;
   }
   if (needs_discovery(*config)) {
@@ -38,7 +38,7 @@ Status prepare_new_member(Config* config, bool has_identity, LogSink* log) {
     if (Status s = discover_members(config, log); !s.ok()) return s;
   }
   Config effective = *config;
-  if (!config->values.text("restore-from").empty()) effective.node.join_existing = false;
+  if (!config->restore_from.empty()) effective.node.join_existing = false;
   // A cluster's only founder that has lost its log needs no list: it knows the members that were added since.
   if (has_identity && config->initial_cluster.size() == 1) effective.node.join_existing = false;
   return check_bootstrap(effective, {.log = log});
@@ -136,12 +136,10 @@ std::unique_ptr<LogSink> open_log(const Config& config, FlagError* error) {
 FlagError choose_plugins(Config* config, LogSink* log, PluginsConfig* out) {
   if (access("/proc/self/exe", F_OK) != 0)
     return {1, "/proc is not mounted, and plugins are loaded through it; mount it", {}};
-  if (config->values.boolean("enable-console") && console::files().empty())
+  if (config->http.has_console && console::files().empty())
     return {1, std::string("--enable-console: ") + console::kNotBuilt, {}};
   if (const Status s = find_plugins(config->plugins_file, config->node.data_directory, out); !s.ok())
-    return {1,
-            "cannot read the plugin configuration",
-            {{"error", with_cure(config->values.with_place(s.text()))}}};
+    return {1, "cannot read the plugin configuration", {{"error", with_cure(with_place(*config, s.text()))}}};
   if (!out->shared.empty())
     log->write(LogLevel::kInfo, kMainCaller,
                "another user can change the plugin configuration, so it may load only installed plugins",
@@ -177,7 +175,7 @@ Status prepare(Prepared* parts) {
   const Config& config = parts->config;
   if (Status s = check_client_certificates(config, parts->plugin_config); !s.ok()) return s;
   if (Status s = check_folders(config); !s.ok()) return s;
-  if (Status s = parts->limits_file.open(config.values.text("limits-file")); !s.ok()) return s;
+  if (Status s = parts->limits_file.open(config.limits_file); !s.ok()) return s;
   for (const auto step : {prepare_folders, load_plugins, plan_listeners, open_audit_log})
     if (Status s = step(parts); !s.ok()) return s;
   return prepare_data(
@@ -200,7 +198,7 @@ int check_config(Config& config, const PluginsConfig& plugins, LogSink* log) {
 }
 
 std::string error_fields(const Config& config, const std::string& error) {
-  return json_fields({{"error", with_cure(config.values.with_place(error))}});
+  return json_fields({{"error", with_cure(with_place(config, error))}});
 }
 
 }  // namespace quorate::host

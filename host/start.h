@@ -25,12 +25,10 @@ struct Prepared {
   const PluginsConfig& plugin_config;
   LogSink* const log;
 
-  const int64_t storage_timeout_ns =
-      std::max<int64_t>(config.values.signed_number("storage-call-timeout"), 0);
   const PeerLimits peer_limits =
       host::peer_limits(config.peer_silence_ns, config.node.election_ms * 1'000'000);
   AuthOffload* const auth_offload = lasting(plugin::make<AuthOffload>());
-  Plugins plugins{log, static_cast<uint64_t>(storage_timeout_ns), auth_offload};
+  Plugins plugins{log, config.storage_timeout_ns, auth_offload};
   plugin::Ref<plugin::Engine> engine{};
   std::vector<plugin::Ref<plugin::Transport>> transports{};
   SecureChannel channel{};

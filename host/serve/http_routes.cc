@@ -31,10 +31,8 @@ std::string gzip_page(std::string_view text) {
 }  // namespace
 
 gateway::AccessOptions http_access(const Config& config) {
-  const FlagValues& values = config.values;
-  gateway::AccessOptions access{
-      values.list("cors"), values.list("host-whitelist"),
-      values.boolean("client-cert-auth") || !values.text("trusted-ca-file").empty()};
+  const HttpSettings& http = config.http;
+  gateway::AccessOptions access{http.allowed_origins, http.allowed_hosts, http.asks_for_certificates};
   for (const std::string& text : config.node.client_urls)
     if (Url url; parse_url(text, &url, true).ok()) access.advertised_hosts.push_back(url.host);
   return access;
@@ -56,17 +54,17 @@ std::vector<std::string> console_urls(const Config& config) {
 
 void add_http_routes(gateway::Router* router, const Config& config, Node* node, Executor* executor,
                      HostMetrics host_metrics) {
-  if (config.values.boolean("enable-grpc-gateway"))
+  if (config.http.has_json_api)
     gateway::add_json_api(
         router, node, [node] { return node->monitor().status().auth_enabled; },
         config.node.worker_threads != 0 ? executor : nullptr);
-  if (config.values.boolean("enable-console")) console::add_routes(router);
-  if (config.values.boolean("enable-v2")) {
+  if (config.http.has_console) console::add_routes(router);
+  if (config.http.has_v2_api) {
     gateway::add_v2_api(router, node, executor, new_sha256);
   } else {
     gateway::add_disabled_v2_api(router);
   }
-  if (config.values.text("metrics") == "extensive") node->monitor().enable_extensive_metrics();
+  if (config.http.has_extensive_metrics) node->monitor().enable_extensive_metrics();
   const auto write_host_metrics = [host_metrics](telemetry::MetricsWriter* out) mutable {
     host_metrics.write(out);
   };

@@ -130,7 +130,7 @@ void Listeners::log_ready(LogSink* log) const {
   log_each("serving client traffic insecurely; this is strongly discouraged!",
            [](const Url& url) { return !url.is_unix() && (!url.is_secure() || url.also_plaintext); });
   log_each("serving client traffic securely", [](const Url& url) { return url.is_secure(); });
-  if (!config_.values.boolean("enable-console")) return;
+  if (!config_.http.has_console) return;
   const std::vector<std::string> urls = console_urls(config_);
   for (const std::string& url : urls)
     log_listener(log, "serving the web console; open it in a browser", {{"url", url}});

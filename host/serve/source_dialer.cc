@@ -89,7 +89,7 @@ Status body_of(const std::string& response, const Status& closed, std::string* b
 Status HostSourceDialer::open(const Config& config, const PluginsConfig& plugin_config, Plugins* plugins,
                               const std::vector<Ref<plugin::Transport>>& transports, bool check_only) {
   if (config.node.standby.urls.empty()) return {};
-  password_file_ = config.values.text("standby-password-file");
+  password_file_ = config.standby_password_file;
   for (size_t i = 0; i < transports.size(); ++i) {
     if (plugin_config.transports[i].request.name == "grpc") grpc_ = transports[i].get();
   }

@@ -8,6 +8,7 @@
 #include "libs/offline/dry_run.h"
 #include "libs/offline/session.h"
 #include "libs/process/notify.h"
+#include "libs/settings/restore_flags.h"
 #include "quorate/offline.h"
 
 namespace quorate::host {
@@ -127,24 +128,6 @@ Status resolve_path(RestoreOptions* options) {
   if (error) return {Code::kNotFound, "cannot restore from " + options->path + ": " + error.message()};
   options->path = is_folder ? folder : folder / path.filename();
   if (options->path.size() > 1 && options->path.ends_with('/')) options->path.pop_back();
-  return {};
-}
-
-Status read_restore_flags(const Config& config, RestoreOptions* out) {
-  const FlagValues& values = config.values;
-  *out = {.path = values.text("restore-from"),
-          .mark_compacted = values.boolean("mark-compacted"),
-          .skip_hash_check = values.boolean("skip-hash-check")};
-  if (values.get("bump-revision").given()) out->bump_revision = values.number("bump-revision");
-  // Ignoring it would serve an empty store in place of the restored one.
-  if (out->path.empty() && values.get("restore-from").source == FlagSource::kFlag)
-    return {Code::kInvalid, "--restore-from is empty; name a snapshot, or remove the flag"};
-
-  if (!out->path.empty()) return {};
-  if (out->skip_hash_check) return {Code::kInvalid, "--skip-hash-check requires --restore-from"};
-  if (!config.node.force_new_cluster && (out->bump_revision.value_or(0) != 0 || out->mark_compacted))
-    return {Code::kInvalid,
-            "--bump-revision and --mark-compacted require --restore-from or --force-new-cluster"};
   return {};
 }
 

@@ -68,10 +68,8 @@ Status check_folders(const Config& config) {
 Status make_folders(const Config& config) {
   // A restore makes the folders itself, so that one that fails leaves none. Only automatic certificates need
   // theirs earlier.
-  if (const FlagValues& values = config.values; !config.check_only && !values.text("restore-from").empty()) {
-    const bool has_certificates = values.boolean("auto-tls") || values.boolean("peer-auto-tls");
-    return has_certificates ? make_folder("--data-dir", config.node.data_directory) : Status();
-  }
+  if (!config.check_only && !config.restore_from.empty())
+    return config.makes_certificates ? make_folder("--data-dir", config.node.data_directory) : Status();
   const auto make = config.check_only ? check_writable : make_folder;
   // An existing member writes only into its own directory.
   const std::string member = member_directory(config);
@@ -83,7 +81,7 @@ Status make_folders(const Config& config) {
 bool awaits_new_folder(const Config& config, const std::string& file) {
   std::error_code ignored;
   const std::string folder = std::filesystem::absolute(file, ignored).lexically_normal().remove_filename();
-  return access(folder.c_str(), F_OK) != 0 && config.values.text("restore-from").empty() &&
+  return access(folder.c_str(), F_OK) != 0 && config.restore_from.empty() &&
          ((config.node.data_directory + "/").starts_with(folder) ||
           (config.node.wal_directory + "/").starts_with(folder));
 }

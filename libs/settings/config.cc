@@ -617,6 +617,29 @@ Status read_log(Config* config) {
   return at(values, "log-rotation-config-json", status);
 }
 
+// These need no check here.
+Status read_plain_values(Config* config) {
+  const FlagValues& values = config->values;
+  config->has_log_level = values.get("log-level").given();
+  config->has_log_format = values.get("log-format").given();
+  config->http = {
+      .has_json_api = values.boolean("enable-grpc-gateway"),
+      .has_v2_api = values.boolean("enable-v2"),
+      .has_console = values.boolean("enable-console"),
+      .has_extensive_metrics = values.text("metrics") == "extensive",
+      .asks_for_certificates = values.boolean("client-cert-auth") || !values.text("trusted-ca-file").empty(),
+      .allowed_origins = values.list("cors"),
+      .allowed_hosts = values.list("host-whitelist")};
+  config->limits_file = values.text("limits-file");
+  config->restore_from = values.text("restore-from");
+  config->discovery_domain = values.text("discovery-srv");
+  config->standby_password_file = values.text("standby-password-file");
+  config->storage_timeout_ns = std::max<int64_t>(values.signed_number("storage-call-timeout"), 0);
+  config->makes_certificates = values.boolean("auto-tls") || values.boolean("peer-auto-tls");
+  config->eager_io_threads = values.boolean("io-threads-eager");
+  return {};
+}
+
 // In decimal, also behind a zero: other numbers among the flags are octal then.
 std::optional<int64_t> parse_decimal(std::string_view text) {
   if (text.starts_with('+')) text.remove_prefix(1);
@@ -720,8 +743,9 @@ Status check_feature_gates(const std::string& text, std::vector<Notice>* notices
 }
 
 Status build_config(Config* config) {
-  for (Status (*step)(Config*) : {read_log, check_verdicts, read_places, read_cluster, read_directories,
-                                  read_times, read_limits, read_words, read_auth, read_tracing_flags})
+  for (Status (*step)(Config*) :
+       {read_plain_values, read_log, check_verdicts, read_places, read_cluster, read_directories, read_times,
+        read_limits, read_words, read_auth, read_tracing_flags})
     if (Status s = step(config); !s.ok()) return s;
   if (!config->will_serve) return {};
   warn_of_plaintext_listeners(config);

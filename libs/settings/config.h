@@ -16,8 +16,14 @@
 
 namespace quorate::host {
 
+struct HttpSettings {
+  bool has_json_api = false, has_v2_api = false, has_console = false, has_extensive_metrics = false;
+  bool asks_for_certificates = false;  // of clients
+  std::vector<std::string> allowed_origins, allowed_hosts;
+};
+
 struct Config {
-  FlagValues values;
+  FlagValues values;  // only libs/settings reads flags by name
   NodeOptions node;
   std::vector<Url> listen_client;
   std::vector<Url> listen_client_http;
@@ -36,6 +42,15 @@ struct Config {
       peer_source;  // that other members are dialled from; empty without the gate SetMemberLocalAddr
   LogOptions log;
   AuditOptions audit;
+  bool has_log_level = false, has_log_format = false;  // they were given
+  HttpSettings http;
+  std::string limits_file;
+  std::string restore_from;
+  std::string discovery_domain;
+  std::string standby_password_file;
+  uint64_t storage_timeout_ns = 0;  // 0: none
+  bool makes_certificates = false;  // in the data directory, for clients or for peers
+  bool eager_io_threads = false;
   std::string config_file;    // where `values` come from, if not from flags
   std::string plugins_file;   // --plugins
   bool check_only = false;    // --check-config
@@ -80,6 +95,11 @@ plugin::Status check_bootstrap(const Config& config, const NameWait& wait = {});
 // for an empty --data-dir the folder, for a quota of 0 its bytes. Given as flags, the values say the same
 // again. Comments at the end give what follows from the number of CPUs and has no flag.
 std::string describe(const Config& config);
+
+// Adds the place where a flag was set to an error that begins with that flag.
+inline std::string with_place(const Config& config, std::string error) {
+  return config.values.with_place(std::move(error));
+}
 
 // ---- Parts, for tests
 

@@ -70,8 +70,7 @@ std::string shown(const FlagRow& row, const std::string& value);
 std::string nearest(std::string_view word, const std::vector<std::string>& known);
 std::string nearest_flag(std::string_view word);
 
-std::string usage_text();      // a few lines
-std::string help_text();       // every flag
-std::string flags_document();  // docs/reference/flags.md
+std::string usage_text();  // a few lines
+std::string help_text();   // every flag
 
 }  // namespace quorate::host

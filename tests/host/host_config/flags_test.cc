@@ -4,6 +4,7 @@
 #include <fstream>
 #include <set>
 
+#include "flags_document.h"
 #include "libs/settings/config.h"
 #include "libs/settings/flags_parse.h"
 #include "support/process.h"
