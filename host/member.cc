@@ -19,6 +19,7 @@
 #include "libs/process/notify.h"
 #include "libs/process/signals.h"
 #include "libs/settings/config_auth.h"
+#include "libs/settings/config_tls.h"
 #include "quorate/backup.h"
 #include "quorate/offline.h"
 #include "telemetry/monitor.h"
@@ -29,14 +30,6 @@ using plugin::LogLevel;
 using plugin::Status;
 
 namespace {
-
-// Flags are among the options of auth-tls by now.
-bool has_peer_ca(const PluginsConfig& plugins) {
-  for (const PluginChoice& auth : plugins.auth)
-    for (const auto& [name, value] : auth.request.options)
-      if (name == "peer-trusted-ca-file" && !value.empty()) return true;
-  return false;
-}
 
 class Member {
  public:
@@ -135,7 +128,7 @@ class Member {
   void make_collector_dialer() {
     const std::string& url = config_.node.tracing.url;
     if (url.empty()) return;
-    plugin::Transport* const grpc = find_transport("transport-grpc");
+    plugin::Transport* const grpc = find_grpc(parts_.transports);
     if (grpc == nullptr)
       return say(LogLevel::kWarn, "traces are not exported; add transport-grpc to plugins.toml");
     collector_ = std::make_unique<CollectorDialer>(executor_.get(), grpc);

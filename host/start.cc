@@ -59,6 +59,33 @@ Status prepare_folders(Prepared* parts) {
   return {};
 }
 
+void warn_of_missing_protocols(const Prepared& parts) {
+  const PluginsConfig& chosen = parts.plugin_config;
+  const auto serves_clients = [&](std::string_view protocol) {
+    for (size_t i = 0; i < parts.transports.size(); ++i) {
+      const bool is_for_clients =
+          std::ranges::count(chosen.transports[i].roles, plugin::ListenerRole::kClient) != 0;
+      if (is_for_clients && speaks(*parts.transports[i], protocol)) return true;
+    }
+    return false;
+  };
+  if (!serves_clients(kGrpcProtocol))
+    parts.log->write(LogLevel::kWarn, kMainCaller,
+                     "transport-grpc does not serve clients, so etcd's clients and quoratectl cannot connect",
+                     json_fields({{"file", chosen.source},
+                                  {"action",
+                                   "[[transport]] entries replace the default list; also list "
+                                   "transport-grpc, and transport-http for JSON, metrics and probes"}}));
+  if (!serves_clients(kHttpProtocol))
+    parts.log->write(
+        LogLevel::kWarn, kMainCaller,
+        "transport-http does not serve clients, so probes, metrics, the console and the JSON and v2 "
+        "APIs do not work over HTTP/1.1",
+        json_fields(
+            {{"file", chosen.source},
+             {"action", "[[transport]] entries replace the default list; also list transport-http"}}));
+}
+
 Status load_plugins(Prepared* parts) {
   Config& config = parts->config;
   const PluginsConfig& chosen = parts->plugin_config;
@@ -67,6 +94,7 @@ Status load_plugins(Prepared* parts) {
   config.node.plugins_file = config.plugins_file;
   if (Status s = parts->plugins.load(chosen); !s.ok()) return s;
   if (Status s = parts->plugins.create(chosen, &parts->engine, &parts->transports); !s.ok()) return s;
+  warn_of_missing_protocols(*parts);
   if (Status s = parts->channel.open(parts->plugins, config, config.check_only); !s.ok()) return s;
   return parts->source.open(config, chosen, &parts->plugins, parts->transports, config.check_only);
 }
@@ -102,12 +130,6 @@ Status predict(const Config& config, LogSink* log, std::string* verdict) {
   const bool needs_logins = !config.root_password.empty() || !config.asks_for_logins.empty();
   if (!needs_logins || is_running || !has_never_had_users(runtime, node)) return {};
   return {plugin::Code::kInvalid, missing_logins(config)};
-}
-
-bool serves_clients(const PluginsConfig& plugins, std::string_view transport) {
-  return std::ranges::any_of(plugins.transports, [&](const PluginChoice& one) {
-    return one.request.name == transport && std::ranges::count(one.roles, plugin::ListenerRole::kClient) != 0;
-  });
 }
 
 }  // namespace
@@ -148,20 +170,6 @@ FlagError choose_plugins(Config* config, LogSink* log, PluginsConfig* out) {
     log->write(LogLevel::kWarn, kMainCaller,
                "a plugin configuration is ignored; to use it, name it with --plugins or QUORATE_PLUGINS",
                json_fields({{"file", out->ignored}, {"used", out->source}}));
-  if (!serves_clients(*out, "grpc"))
-    log->write(LogLevel::kWarn, kMainCaller,
-               "transport-grpc does not serve clients, so etcd's clients and quoratectl cannot connect",
-               json_fields({{"file", out->source},
-                            {"action",
-                             "[[transport]] entries replace the default list; also list "
-                             "transport-grpc, and transport-http for JSON, metrics and probes"}}));
-  if (!serves_clients(*out, "http"))
-    log->write(LogLevel::kWarn, kMainCaller,
-               "transport-http does not serve clients, so probes, metrics, the console and the JSON and v2 "
-               "APIs do not work over HTTP/1.1",
-               json_fields(
-                   {{"file", out->source},
-                    {"action", "[[transport]] entries replace the default list; also list transport-http"}}));
   if (const Status s = read_standby_flags(config); !s.ok()) return {1, s.text(), {}};
   add_tls_options(*config, out);
   add_jwt_options(*config, out);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "host/auth/exception_barrier.h"
+#include "libs/settings/flags_values.h"
 #include "libs/settings/plugin_settings.h"
 #include "quorate/plugin/auth.h"
 
@@ -106,6 +107,17 @@ Status Plugins::create_again(const PluginsConfig& config, const PluginRequest& w
     return factory_.create(request, *loaded_auth_[i], nullptr, &made, out->out());
   }
   return Status(plugin::Code::kNotFound);
+}
+
+bool speaks(plugin::Transport& transport, std::string_view protocol) {
+  const plugin::ByteView names = transport.alpn();
+  return std::ranges::count(split_list({names.chars(), names.size}), protocol) != 0;
+}
+
+plugin::Transport* find_grpc(const std::vector<Ref<plugin::Transport>>& transports) {
+  for (const Ref<plugin::Transport>& transport : transports)
+    if (speaks(*transport, kGrpcProtocol)) return transport.get();
+  return nullptr;
 }
 
 }  // namespace quorate::host

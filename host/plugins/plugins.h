@@ -48,4 +48,10 @@ class Plugins {
   std::vector<AuthPlugin> auth_;
 };
 
+// What a transport calls gRPC and HTTP/1.1 in Transport::alpn().
+inline constexpr std::string_view kGrpcProtocol = "h2", kHttpProtocol = "http/1.1";
+bool speaks(plugin::Transport& transport, std::string_view protocol);
+// The first transport that speaks gRPC, or null.
+plugin::Transport* find_grpc(const std::vector<plugin::Ref<plugin::Transport>>& transports);
+
 }  // namespace quorate::host

@@ -43,7 +43,7 @@ class CollectorDialer::AbortableTransport final : public plugin::Counted<plugin:
 
 CollectorDialer::CollectorDialer(Executor* executor, plugin::Transport* grpc)
     : transport_(plugin::make<AbortableTransport>(grpc)),
-      dialer_(executor, transport_.get(), collector_limits(), "transport-grpc") {}
+      dialer_(executor, transport_.get(), collector_limits(), "the gRPC transport") {}
 
 CollectorDialer::~CollectorDialer() = default;
 

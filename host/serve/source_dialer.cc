@@ -90,9 +90,7 @@ Status HostSourceDialer::open(const Config& config, const PluginsConfig& plugin_
                               const std::vector<Ref<plugin::Transport>>& transports, bool check_only) {
   if (config.node.standby.urls.empty()) return {};
   password_file_ = config.standby_password_file;
-  for (size_t i = 0; i < transports.size(); ++i) {
-    if (plugin_config.transports[i].request.name == "grpc") grpc_ = transports[i].get();
-  }
+  grpc_ = find_grpc(transports);
   if (grpc_ == nullptr) return {Code::kInvalid, "--standby-of needs transport-grpc; add it to plugins.toml"};
   const std::optional<PluginRequest> tls = source_tls_plugin(config);
   if (!tls) return {};
@@ -115,7 +113,7 @@ PeerDialer HostSourceDialer::dialer_for(plugin::Transport* transport) const {
   limits.transport.max_receive_message = 2 * kRequestCeilingBytes;
   // etcd closes a connection that pings while it has no call. The standby's own requests find a dead one.
   limits.transport.keepalive_interval_ns = limits.transport.keepalive_min_time_ns = 0;
-  PeerDialer dialer(executor_, transport, limits, transport == grpc_ ? "transport-grpc" : "HTTP");
+  PeerDialer dialer(executor_, transport, limits, transport == grpc_ ? "the gRPC transport" : "HTTP");
   dialer.use(net_);
   dialer.remember_in(slow_);
   dialer.secure_with(channel_.get());

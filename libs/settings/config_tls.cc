@@ -105,6 +105,13 @@ bool requires_client_certificates(const PluginsConfig& plugins) {
   return has_tls_option(plugins, "client-cert-auth") || has_tls_option(plugins, "trusted-ca-file");
 }
 
+bool has_peer_ca(const PluginsConfig& plugins) {
+  for (const PluginChoice& auth : plugins.auth)
+    for (const auto& [name, value] : auth.request.options)
+      if (name == "peer-trusted-ca-file" && !value.empty()) return true;
+  return false;
+}
+
 plugin::Status check_client_certificates(const Config& config, const PluginsConfig& plugins) {
   const auto refuse = [](const std::string& flag, const char* why) {
     return plugin::Status(plugin::Code::kInvalid, "--" + flag + ": " + why + ", or remove the setting");

@@ -14,6 +14,9 @@ void add_tls_options(const Config& config, PluginsConfig* plugins);
 // called.
 bool requires_client_certificates(const PluginsConfig& plugins);
 
+// Whether a CA for the peers' certificates is named. REQUIRES: the same.
+bool has_peer_ca(const PluginsConfig& plugins);
+
 // invalid: options of auth-tls restrict the clients, and would admit others. REQUIRES: the same.
 plugin::Status check_client_certificates(const Config& config, const PluginsConfig& plugins);
 

@@ -174,6 +174,29 @@ class Vendor(unittest.TestCase):
         self.member.start()
         wait_for(lambda: warning in self.member.log(), "the warning")
 
+    def test_a_copy_of_the_grpc_transport_serves_clients_peers_and_a_standby(self):
+        library, code = self.folder / "libtransport-acme.so", (BUILD / "lib/quorate/plugins/libtransport-grpc.so")
+        # The descriptor has 64 bytes for the name, and the version follows them.
+        name = b"grpc".ljust(64, b"\0") + b"1."
+        self.assertEqual(code.read_bytes().count(name), 1)
+        library.write_bytes(code.read_bytes().replace(name, name.replace(b"grpc", b"acme")))
+        library.chmod(0o755)
+        self.site.run(self.member.binary, "plugin", "seal", library)
+        self.configure(f"[[transport]]\nplugin = 'transport-acme'\npath = '{library}'\n"
+                       "[[transport]]\nplugin = 'transport-http'\n")
+        members = [self.member, self.site.add("n2")]
+        standby = self.site.add("s1")
+        for member in (members[1], standby):
+            member.flags["plugins"] = self.member.flags["plugins"]
+        self.site.form(members)
+        self.site.ctl(members[:1], "snapshot", "save", self.folder / "seed.db")
+        standby.flags.update({"restore-from": self.folder / "seed.db", "standby-of": members[1].url})
+        self.site.form([standby])
+        self.site.ctl(members[1:], "put", "/k", "v")
+        wait_for(lambda: standby.keys() == {"/k": "v"}, "the standby to follow")
+        for member in (*members, standby):
+            self.assertNotRegex(member.log(), "transport-grpc|does not serve")
+
     def test_a_printed_configuration_hides_secrets(self):
         printed = self.configure(
             "[storage]\nplugin = 'storage-rocksdb'\noptions.block_cache = '9MiB'\n"

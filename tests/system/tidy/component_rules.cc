@@ -104,6 +104,20 @@ void check_class_names(const File& file, Findings* findings) {
   }
 }
 
+// Outside libs/settings, a setting is a typed field of Config.
+void check_flags_by_name(const File& file, Findings* findings) {
+  const std::string code = code_of(file.content);
+  size_t number = 0;
+  for (const std::string_view line : lines_of(code)) {
+    ++number;
+    for (const char* use : {"FlagValues", ".values", "->values"}) {
+      if (line.find(use) != line.npos)
+        findings->push_back(
+            {file.path, number, "components", "add a field to Config instead of reading a flag"});
+    }
+  }
+}
+
 }  // namespace
 
 Findings check_components(const Tree& tree) {
@@ -112,6 +126,9 @@ Findings check_components(const Tree& tree) {
     if (is_cpp(file.path) && starts_with(file.path, "core/src/flow/")) check_flow(file, &findings);
     if (is_cpp(file.path)) check_owners(file, &findings);
     if (is_cpp(file.path) && starts_with(file.path, "core/")) check_class_names(file, &findings);
+    if (is_cpp(file.path) && (starts_with(file.path, "host/") || starts_with(file.path, "libs/")) &&
+        !starts_with(file.path, "libs/settings/"))
+      check_flags_by_name(file, &findings);
     if (file.path == "core/src/server/services/kv.cc") check_kv_handlers(file, &findings);
     if (!is_component(file.path)) continue;
     const std::string code = code_of(file.content);

@@ -93,6 +93,13 @@ TEST(Components, HandlersChooseNoRoute) {
   EXPECT_TRUE(accepts(check_components, "core/src/server/rpc/a.cc", "relay(call); e = member_is_behind();"));
 }
 
+TEST(Components, OnlyTheSettingsReadFlagsByName) {
+  const char* code = "config.values.text(name);";
+  EXPECT_TRUE(refuses(check_components, "host/start.cc", code));
+  EXPECT_TRUE(refuses(check_components, "libs/offline/a.cc", code));
+  EXPECT_TRUE(accepts(check_components, "libs/settings/a.cc", code));
+}
+
 TEST(Components, KvHandlersStayShort) {
   const char* file = "core/src/server/services/kv.cc";
   EXPECT_TRUE(refuses(check_components, file, std::string(150, '\n'), 150));
