@@ -1,16 +1,16 @@
 #include "api/ranges.h"
 
-#include "wire/json.h"
+#include "quorate/plugin/json_string.h"
 
 namespace quorate::api {
 
 std::string Interval::to_string() const {
   std::string out = "[";
-  wire::append_json_string(begin_, &out);
+  plugin::append_json_string(begin_, &out);
   if (is_point()) return out + "]";
   out += ", ";
   if (is_unbounded()) return out + "infinity)";
-  wire::append_json_string(end_, &out);
+  plugin::append_json_string(end_, &out);
   return out + ")";
 }
 

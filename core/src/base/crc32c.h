@@ -10,7 +10,4 @@ namespace quorate {
 // followed by b. Uses the processor's instruction where there is one, else a table.
 uint32_t crc32c(const void* data, size_t size, uint32_t crc = 0);
 
-// The same by table alone: for tests that compare the two.
-uint32_t crc32c_portable(const void* data, size_t size, uint32_t crc = 0);
-
 }  // namespace quorate

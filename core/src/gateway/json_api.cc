@@ -10,6 +10,7 @@
 #include "gateway/json_queue.h"
 #include "gateway/json_syntax.h"
 #include "gateway/json_transcoder.h"
+#include "quorate/plugin/json_string.h"
 #include "wire/base64.h"
 #include "wire/codec.h"
 #include "wire/json.h"
@@ -204,7 +205,7 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
     json += std::to_string(static_cast<int>(code));
     if (!why.empty()) {
       json += ",\"message\":";
-      wire::append_json_string(why, &json);
+      plugin::append_json_string(why, &json);
     }
     json += '}';
     if (in_envelope) json += envelope_end();

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "quorate/plugin/base64.h"
-#include "wire/json.h"
+#include "quorate/plugin/json_string.h"
 #include "wire/primitive.h"
 
 namespace quorate::gateway {
@@ -32,7 +32,7 @@ void append_scalar(const wire::Field& field, uint64_t value, std::string* out) {
   }
   const std::string_view name = field.enumeration->name_of(static_cast<int32_t>(value));
   if (name.empty()) return append_number(static_cast<int32_t>(value), false, out);
-  wire::append_json_string(name, out);
+  plugin::append_json_string(name, out);
 }
 
 // A tag and the varint after it, which is a value or a length. Returns their size; 0: they are incomplete.
@@ -149,7 +149,7 @@ void JsonTranscoder::read_payload(std::string_view* data, std::string* out) {
   if (payload_->kind == Kind::kBytes) return write_base64(part, out);
   carry_ += part;
   if (payload_left_ != 0) return;
-  wire::append_json_string(carry_, out);
+  plugin::append_json_string(carry_, out);
   carry_.clear();
 }
 

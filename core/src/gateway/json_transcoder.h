@@ -1,6 +1,7 @@
 // Turns the protobuf bytes of a response into JSON as they arrive, so that a large response is never in
-// memory as a whole. The result is that of wire::to_json, provided that the elements of a repeated field are
-// adjacent and no other field occurs twice, as in all of the server's responses. [serial]
+// memory as a whole. As in etcd's gateway, 64-bit integers are strings, bytes base64, and enums names. The
+// elements of a repeated field must be adjacent and not packed, and no other field may occur twice, as in all
+// of the server's responses. [serial]
 #pragma once
 
 #include <cstdint>

@@ -7,8 +7,8 @@
 
 #include "api/ids.h"
 #include "quorate/options.h"
+#include "quorate/plugin/json_string.h"
 #include "telemetry/metrics.h"
-#include "wire/json.h"
 
 namespace quorate::gateway {
 namespace {
@@ -37,7 +37,7 @@ Handler get_only(Handler handler) {
 void serve_version(const NodeStatus& status, Exchange& exchange) {
   std::string body = R"({"etcdserver":")";
   body.append(kEtcdVersion).append(R"(","etcdcluster":)");
-  wire::append_json_string(status.cluster_version.empty() ? "not_decided" : status.cluster_version, &body);
+  plugin::append_json_string(status.cluster_version.empty() ? "not_decided" : status.cluster_version, &body);
   body.append(R"(,"storage":")").append(kEtcdMinorVersion).append("\"}");
   exchange.respond(200, kJson, body);
 }
@@ -46,7 +46,7 @@ void append_list(std::string_view name, const std::vector<std::string>& items, s
   out->append(",\"").append(name).append("\":[");
   for (const std::string& item : items) {
     if (out->back() != '[') *out += ',';
-    wire::append_json_string(item, out);
+    plugin::append_json_string(item, out);
   }
   *out += ']';
 }
@@ -59,7 +59,7 @@ void serve_members(const NodeStatus& status, Exchange& exchange) {
     if (member.is_learner) body += ",\"isLearner\":true";
     if (!member.name.empty()) {
       body += ",\"name\":";
-      wire::append_json_string(member.name, &body);
+      plugin::append_json_string(member.name, &body);
     }
     if (!member.client_urls.empty()) append_list("clientURLs", member.client_urls, &body);
     body += '}';
@@ -167,7 +167,7 @@ class Health {
     ++(reason.empty() ? health_.passed : health_.failed);
     if (reason.empty()) return exchange.respond(200, kPlainText, R"({"health":"true","reason":""})");
     std::string body = R"({"health":"false","reason":)";
-    wire::append_json_string(reason, &body);
+    plugin::append_json_string(reason, &body);
     exchange.respond_text(503, body + '}');
   }
 

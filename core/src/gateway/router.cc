@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "quorate/plugin/auth_certificate.h"
-#include "wire/json.h"
+#include "quorate/plugin/json_string.h"
 
 namespace quorate::gateway {
 namespace {
@@ -51,7 +51,7 @@ bool is_api_path(std::string_view path) {
 
 std::string unknown_host(std::string_view host) {
   std::string message = "the Host header ";
-  wire::append_json_string(host.substr(0, 256), &message);
+  plugin::append_json_string(host.substr(0, 256), &message);
   return message +
          " is not in --host-whitelist, which guards against DNS rebinding (CVE-2018-5702); add it there, or "
          "use TLS";

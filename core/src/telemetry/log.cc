@@ -1,18 +1,18 @@
 #include "telemetry/log.h"
 
 #include "api/ids.h"
-#include "wire/json.h"
+#include "quorate/plugin/json_string.h"
 
 namespace quorate::telemetry {
 
 LogField::LogField(std::string_view name, std::string_view text) : name_(name) {
-  wire::append_json_string(text, &json_);
+  plugin::append_json_string(text, &json_);
 }
 
 LogField::LogField(std::string_view name, std::span<const std::string> texts) : name_(name), json_("[") {
   for (const std::string& text : texts) {
     if (json_.size() > 1) json_ += ',';
-    wire::append_json_string(text, &json_);
+    plugin::append_json_string(text, &json_);
   }
   json_ += ']';
 }
@@ -28,7 +28,7 @@ LogField LogField::if_present(std::string_view name, std::string_view text) {
 void LogField::append_to(std::string* object) const {
   if (json_.empty()) return;
   if (object->back() != '{') *object += ',';
-  wire::append_json_string(name_, object);
+  plugin::append_json_string(name_, object);
   *object += ':';
   *object += json_;
 }

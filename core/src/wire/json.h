@@ -1,7 +1,6 @@
-// Messages to JSON and back, by the conventions of etcd's HTTP gateway (grpc-gateway with proto names):
-// 64-bit integers are strings, bytes base64, enums names, defaults left out. Input may use lowerCamel names,
-// numbers or strings, either base64 alphabet, enum names in any letter case or numbers. Unknown fields are
-// ignored; an unknown enum name is an error.
+// Reads messages from JSON, by the conventions of etcd's HTTP gateway (grpc-gateway with proto names). Input
+// may use lowerCamel names, numbers or strings, either base64 alphabet, enum names in any letter case or
+// numbers. Unknown fields are ignored; an unknown enum name is an error.
 #pragma once
 
 #include <string>
@@ -11,9 +10,6 @@
 #include "wire/table.h"
 
 namespace quorate::wire {
-
-// Appends one object, without spaces or newline.
-void to_json(const MessageTable& table, const void* message, std::string* out);
 
 struct JsonResult {
   bool ok = false;
@@ -27,18 +23,9 @@ struct JsonResult {
 JsonResult from_json(const MessageTable& table, void* message, std::string_view text, Arena& arena);
 
 template <typename M>
-std::string to_json(const M& message) {
-  std::string out;
-  to_json(M::kTable, &message, &out);
-  return out;
-}
-template <typename M>
 [[nodiscard]] JsonResult from_json(M* message, std::string_view text, Arena& arena) {
   *message = M();
   return from_json(M::kTable, message, text, arena);
 }
-
-// Appends `s` in quotes, escaped as JSON; bytes that are not UTF-8 become U+FFFD.
-void append_json_string(std::string_view s, std::string* out);
 
 }  // namespace quorate::wire

@@ -4,6 +4,7 @@
 #include "api/messages.h"
 #include "api/method.h"
 #include "support/http/rig.h"
+#include "support/to_json.h"
 #include "wire/codec.h"
 #include "wire/json.h"
 
@@ -148,7 +149,7 @@ TEST(Gateway, QueuedMessagesKeepTheirChunksAndPrecedeTheError) {
     const api::Event event{.kv = &kv};
     const api::WatchResponse response{.events = {&event, 1}};
     write(call.writer.get(), wire::encode_to_string(response));
-    expected += chunk(wire::to_json(response).insert(0, "{\"result\":").append("}\n"));
+    expected += chunk(test::to_json(response).insert(0, "{\"result\":").append("}\n"));
   }
   EXPECT_GT(call.writer->queued_bytes(), 370'000u);
   EXPECT_LT(rig.client->charged(), 400'000) << "most of it is not JSON yet";
@@ -207,7 +208,7 @@ TEST(Gateway, ALongResponseIsConvertedPieceByPiece) {
     const std::string output = rig.receive();
     finish(writer, completes ? 0 : 11);
     rig.receive();
-    EXPECT_EQ(body_of(output) == wire::to_json(response), completes);
+    EXPECT_EQ(body_of(output) == test::to_json(response), completes);
     EXPECT_EQ(rig.client->aborted(), !completes);
   }
 }
@@ -236,7 +237,7 @@ TEST(Gateway, LargePiecesAreConvertedOnWorkers) {
       rig.workers.run_until_idle();
       output += rig.receive();
     }
-    EXPECT_TRUE(body_of(output) == (client_stays ? wire::to_json(response) : "{"));
+    EXPECT_TRUE(body_of(output) == (client_stays ? test::to_json(response) : "{"));
   }
 }
 

@@ -1,4 +1,5 @@
 #include "base/crc32c.h"
+#include "quorate/plugin/crc32c.h"
 
 #include <gtest/gtest.h>
 
@@ -14,7 +15,7 @@ TEST(Crc32c, PublishedVectors) {  // RFC 3720, B.4
   EXPECT_EQ(crc32c(zeros.data(), zeros.size()), 0x8a9136aau);
   std::string ones(32, '\xff');
   EXPECT_EQ(crc32c(ones.data(), ones.size()), 0x62a8ab43u);
-  EXPECT_EQ(crc32c_portable(ones.data(), ones.size()), 0x62a8ab43u);
+  EXPECT_EQ(plugin::crc32c_portable(ones.data(), ones.size()), 0x62a8ab43u);
 }
 
 TEST(Crc32c, TableAndInstructionAgreeAtEveryLengthAndSplit) {
@@ -23,7 +24,7 @@ TEST(Crc32c, TableAndInstructionAgreeAtEveryLengthAndSplit) {
   for (char& c : bytes) c = static_cast<char>(random());
   for (size_t n = 0; n <= bytes.size(); ++n) {
     uint32_t whole = crc32c(bytes.data(), n);
-    EXPECT_EQ(whole, crc32c_portable(bytes.data(), n)) << n;
+    EXPECT_EQ(whole, plugin::crc32c_portable(bytes.data(), n)) << n;
     size_t half = n / 3;
     EXPECT_EQ(whole, crc32c(bytes.data() + half, n - half, crc32c(bytes.data(), half))) << n;
   }
@@ -36,7 +37,7 @@ TEST(Crc32c, TableAndInstructionAgreeOnLongRuns) {
   for (char& c : bytes) c = static_cast<char>(random());
   for (size_t n : {767, 768, 769, 775, 1535, 1536, 1537, 2304, 4096, 4999}) {
     for (uint32_t begin : {0u, 1u, 0xffffffffu}) {
-      EXPECT_EQ(crc32c(bytes.data() + 1, n, begin), crc32c_portable(bytes.data() + 1, n, begin)) << n;
+      EXPECT_EQ(crc32c(bytes.data() + 1, n, begin), plugin::crc32c_portable(bytes.data() + 1, n, begin)) << n;
     }
   }
 }

@@ -9,6 +9,8 @@
 #include "api/messages.h"
 #include "core/wire/random_message.h"
 #include "quorate/plugin/base64.h"
+#include "quorate/plugin/json_string.h"
+#include "support/to_json.h"
 #include "wire/base64.h"
 #include "wire/codec.h"
 
@@ -26,6 +28,11 @@ std::vector<const MessageTable*> gateway_messages() {
   return out;
 }
 
+// The transcoder refuses packed numbers, which only these requests have.
+bool can_be_written(const MessageTable& table) {
+  return &table != &api::WatchRequest::kTable && &table != &api::WatchCreateRequest::kTable;
+}
+
 std::string protobuf_json(const google::protobuf::Message& m) {
   util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
@@ -38,11 +45,7 @@ class Struct {
  public:
   explicit Struct(const MessageTable& table) : table_(table), bytes_(table.size / sizeof(uint64_t) + 1) {}
   void* get() { return bytes_.data(); }
-  std::string json() {
-    std::string out;
-    to_json(table_, get(), &out);
-    return out;
-  }
+  std::string json() { return test::to_json(table_, get()); }
   std::string encoded() {
     Writer w;
     encode(table_, get(), w);
@@ -59,6 +62,7 @@ TEST(Json, WritesWhatProtobufWrites) {
   RandomMessages random(test_seed());
   SCOPED_TRACE(testing::Message() << "QUORATE_SEED=" << test_seed());
   for (const MessageTable* table : gateway_messages()) {
+    if (!can_be_written(*table)) continue;
     auto m = new_protobuf(*table);
     for (int i = rounds(200, 10000); i > 0; i--) {
       m->Clear();
@@ -83,9 +87,11 @@ TEST(Json, IsReadByProtobufAndReadsProtobufs) {
       Arena arena;
       Struct ours(*table), read(*table), camel(*table);
       copy_to_struct(*m, *table, ours.get(), arena);
-      back->Clear();
-      ASSERT_TRUE(util::JsonStringToMessage(ours.json(), back.get()).ok()) << ours.json();
-      ASSERT_EQ(back->SerializeAsString(), bytes) << ours.json();
+      if (can_be_written(*table)) {
+        back->Clear();
+        ASSERT_TRUE(util::JsonStringToMessage(ours.json(), back.get()).ok()) << ours.json();
+        ASSERT_EQ(back->SerializeAsString(), bytes) << ours.json();
+      }
 
       std::string theirs = protobuf_json(*m);
       JsonResult r = read.parse(theirs, arena);
@@ -115,9 +121,8 @@ TEST(Json, DamagedTextIsNeverACrash) {
       m->Clear();
       random.fill(m.get(), {.plain_strings = false, .depth = 3});
       Arena arena;
-      Struct ours(*table), read(*table);
-      copy_to_struct(*m, *table, ours.get(), arena);
-      std::string text = ours.json();
+      Struct read(*table);
+      std::string text = protobuf_json(*m);
       if (random.one_in(2))
         text.resize(random.below(text.size()));
       else
@@ -146,7 +151,7 @@ TEST(Json, GatewayExchanges) {
   range.kvs = {&kv, 1};
   range.count = 1;
   EXPECT_EQ(
-      to_json(range),
+      test::to_json(range),
       R"({"header":{"cluster_id":"14841639068965178418","member_id":"10276657743932975437","revision":"2",)"
       R"("raft_term":"2"},"kvs":[{"key":"Zm9v","create_revision":"2","mod_revision":"2","version":"1",)"
       R"("value":"YmFy"}],"count":"1"})");
@@ -264,7 +269,7 @@ TEST(Json, EnumNamesHaveAnyLetterCaseAndMustBeKnown) {
   Arena arena;
   api::RangeRequest m;
   ASSERT_TRUE(from_json(&m, R"({"sort_order":"Descend","sort_target":"7"})", arena).ok);
-  EXPECT_EQ(to_json(m), R"({"sort_order":"DESCEND","sort_target":7})");
+  EXPECT_EQ(test::to_json(m), R"({"sort_order":"DESCEND","sort_target":7})");
   EXPECT_NE(error_of<api::RangeRequest>(R"({"sort_order":"SIDEWAYS"})").find("one of NONE, ASCEND, DESCEND"),
             std::string::npos);
 }
@@ -279,7 +284,7 @@ TEST(Json, Escapes) {
 
 TEST(Json, BrokenUtf8IsReplaced) {
   std::string out;
-  append_json_string("a\xff\"\xe6\xbc", &out);
+  plugin::append_json_string("a\xff\"\xe6\xbc", &out);
   EXPECT_EQ(out, "\"a\xef\xbf\xbd\\\"\xef\xbf\xbd\xef\xbf\xbd\"");
 }
 

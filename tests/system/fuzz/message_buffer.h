@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "api/method.h"
+#include "support/to_json.h"
 #include "wire/codec.h"
 #include "wire/json.h"
 #include "wire/text.h"
@@ -23,11 +24,7 @@ class MessageBuffer {
     wire::encode(table_, get(), w);
     return std::string(w.view());
   }
-  std::string json() {
-    std::string out;
-    wire::to_json(table_, get(), &out);
-    return out;
-  }
+  std::string json() { return test::to_json(table_, get()); }
   // What was accepted survives its own encoding: decoded and encoded again it is the same bytes.
   void check_round_trip() {
     std::string once = encoded();
