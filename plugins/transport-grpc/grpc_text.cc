@@ -4,6 +4,8 @@
 #include <cstring>
 #include <limits>
 
+#include "quorate/plugin/json_string.h"
+
 namespace quorate::grpc {
 namespace {
 
@@ -26,20 +28,6 @@ void percent_byte(uint8_t byte, std::string* into) {
   into->push_back('%');
   into->push_back(kHex[byte >> 4]);
   into->push_back(kHex[byte & 15]);
-}
-
-// The length of the UTF-8 sequence at `p`, 0 when there is none.
-uint32_t utf8_length(const uint8_t* p, uint64_t size) {
-  if (p[0] < 0x80) return 1;
-  uint32_t length = p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
-  if (p[0] < 0xc2 || p[0] > 0xf4 || length > size) return 0;
-  for (uint32_t i = 1; i < length; ++i) {
-    if ((p[i] & 0xc0) != 0x80) return 0;
-  }
-  // Overlong forms, surrogates and what lies beyond U+10FFFF.
-  if ((p[0] == 0xe0 && p[1] < 0xa0) || (p[0] == 0xed && p[1] > 0x9f)) return 0;
-  if ((p[0] == 0xf0 && p[1] < 0x90) || (p[0] == 0xf4 && p[1] > 0x8f)) return 0;
-  return length;
 }
 
 int hex_value(char c) {
@@ -97,7 +85,7 @@ uint32_t format_timeout(uint64_t ns, char* into) {
 void percent_encode(std::string_view text, std::string* into) {
   const auto* p = reinterpret_cast<const uint8_t*>(text.data());
   for (uint64_t i = 0; i < text.size();) {
-    uint32_t length = utf8_length(p + i, text.size() - i);
+    size_t length = plugin::utf8_character_size(text.substr(i));
     if (length == 0) {
       into->append("%EF%BF%BD");
       i += 1;
@@ -161,7 +149,7 @@ std::string quoted(std::string_view text) {
   std::string out = "\"";
   for (uint64_t i = 0; i < text.size();) {
     auto c = static_cast<uint8_t>(text[i]);
-    uint32_t length = utf8_length(reinterpret_cast<const uint8_t*>(text.data()) + i, text.size() - i);
+    const size_t length = plugin::utf8_character_size(text.substr(i));
     if (length > 1) {
       out.append(text.substr(i, length));
     } else if (c == '"' || c == '\\') {

@@ -1,31 +1,20 @@
 #include "tools/ctl/unicode.h"
 
 #include <algorithm>
+#include <boost/locale/utf.hpp>
 
 namespace quorate::ctl {
 
+using Utf8 = boost::locale::utf::utf_traits<char>;
+
 Rune first_rune(std::string_view text) {
-  const auto lead = static_cast<unsigned char>(text[0]);
-  if (lead < 0x80) return {lead, 1};
-  const size_t size = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
-  if (lead < 0xc2 || lead > 0xf4 || text.size() < size) return {};
-  uint32_t value = lead & (0x7fu >> size);
-  for (size_t i = 1; i < size; ++i) {
-    const auto next = static_cast<unsigned char>(text[i]);
-    if ((next & 0xc0) != 0x80) return {};
-    value = value << 6 | (next & 0x3fu);
-  }
-  constexpr uint32_t kMin[] = {0, 0, 0x80, 0x800, 0x10000};
-  if (value < kMin[size] || value > 0x10ffff || (value >= 0xd800 && value <= 0xdfff)) return {};
-  return {value, size};
+  const char* next = text.begin();
+  const uint32_t value = Utf8::decode(next, text.end());
+  if (!boost::locale::utf::is_valid_codepoint(value)) return {};
+  return {value, static_cast<size_t>(next - text.begin())};
 }
 
-void append_rune(std::string* out, uint32_t value) {
-  const int more = value < 0x80 ? 0 : value < 0x800 ? 1 : value < 0x10000 ? 2 : 3;
-  constexpr uint32_t kLead[] = {0, 0xc0, 0xe0, 0xf0};
-  out->push_back(static_cast<char>(kLead[more] | value >> (6 * more)));
-  for (int i = more - 1; i >= 0; --i) out->push_back(static_cast<char>(0x80 | (value >> (6 * i) & 0x3f)));
-}
+void append_rune(std::string* out, uint32_t value) { Utf8::encode(value, std::back_inserter(*out)); }
 
 bool is_printable(uint32_t value) {
   if (value < 0x7f) return value >= ' ';

@@ -1,5 +1,7 @@
 #include "wire/primitive.h"
 
+#include "quorate/plugin/json_string.h"
+
 namespace quorate::wire {
 namespace {
 
@@ -19,32 +21,7 @@ const uint8_t* skip_group(const uint8_t* p, const uint8_t* end, uint32_t number,
   return nullptr;
 }
 
-// The length of the well-formed multi-byte sequence at `p`, or 0 (Unicode 15, table 3-7).
-size_t utf8_sequence(const uint8_t* p, const uint8_t* end) {
-  auto continues = [&](int i, uint8_t low = 0x80, uint8_t high = 0xbf) {
-    return end - p > i && p[i] >= low && p[i] <= high;
-  };
-  uint8_t c = *p;
-  if (c >= 0xc2 && c <= 0xdf) return continues(1) ? 2 : 0;
-  if (c >= 0xe0 && c <= 0xef) {
-    uint8_t low = c == 0xe0 ? 0xa0 : 0x80;
-    uint8_t high = c == 0xed ? 0x9f : 0xbf;
-    return continues(1, low, high) && continues(2) ? 3 : 0;
-  }
-  if (c >= 0xf0 && c <= 0xf4) {
-    uint8_t low = c == 0xf0 ? 0x90 : 0x80;
-    uint8_t high = c == 0xf4 ? 0x8f : 0xbf;
-    return continues(1, low, high) && continues(2) && continues(3) ? 4 : 0;
-  }
-  return 0;
-}
-
 }  // namespace
-
-size_t utf8_sequence_size(std::string_view s) {
-  auto* p = reinterpret_cast<const uint8_t*>(s.data());
-  return utf8_sequence(p, p + s.size());
-}
 
 const uint8_t* skip_value(const uint8_t* p, const uint8_t* end, uint32_t tag, int depth, bool* too_deep) {
   if (tag >> 3 == 0) return nullptr;
@@ -77,7 +54,8 @@ bool valid_utf8(std::string_view s) {
     } else if (*p < 0x80) {
       p++;
     } else {
-      size_t n = utf8_sequence(p, end);
+      size_t n =
+          plugin::utf8_character_size({reinterpret_cast<const char*>(p), static_cast<size_t>(end - p)});
       if (n == 0) return false;
       p += n;
     }

@@ -4,6 +4,7 @@
 #include <ctime>
 
 #include "libs/io/log/log_file.h"
+#include "quorate/plugin/json_string.h"
 
 namespace quorate::host {
 
@@ -12,56 +13,6 @@ using plugin::LogLevel;
 using plugin::Status;
 
 namespace {
-
-// The length of the UTF-8 sequence at the front of `text`; 0: there is none.
-size_t utf8_length(std::string_view text) {
-  auto byte = [&](size_t i) { return static_cast<unsigned char>(text[i]); };
-  unsigned char first = byte(0);
-  size_t length = first < 0x80   ? 1
-                  : first < 0xc2 ? 0
-                  : first < 0xe0 ? 2
-                  : first < 0xf0 ? 3
-                  : first < 0xf5 ? 4
-                                 : 0;
-  if (length == 0 || length > text.size()) return 0;
-  for (size_t i = 1; i < length; ++i)
-    if ((byte(i) & 0xc0) != 0x80) return 0;
-  if (first == 0xe0 && byte(1) < 0xa0) return 0;  // overlong
-  if (first == 0xed && byte(1) > 0x9f) return 0;  // surrogates
-  if (first == 0xf0 && byte(1) < 0x90) return 0;  // overlong
-  if (first == 0xf4 && byte(1) > 0x8f) return 0;  // beyond U+10FFFF
-  return length;
-}
-
-void append_escaped(std::string* out, char c) {
-  switch (c) {
-    case '"':
-      *out += "\\\"";
-      return;
-    case '\\':
-      *out += "\\\\";
-      return;
-    case '\n':
-      *out += "\\n";
-      return;
-    case '\r':
-      *out += "\\r";
-      return;
-    case '\t':
-      *out += "\\t";
-      return;
-    default:
-      break;
-  }
-  auto byte = static_cast<unsigned char>(c);
-  if (byte >= 0x20 && byte != 0x7f) {
-    *out += c;
-    return;
-  }
-  char hex[8];
-  std::snprintf(hex, sizeof hex, "\\u%04x", byte);
-  *out += hex;
-}
 
 // The members of a JSON object, without its braces. What is not an object on one line becomes a member
 // "fields".
@@ -106,18 +57,9 @@ std::string plain_fields(std::string_view members) {
 }  // namespace
 
 std::string json_string(std::string_view text) {
-  std::string out = "\"";
-  while (!text.empty()) {
-    size_t length = utf8_length(text);
-    if (length == 1)
-      append_escaped(&out, text[0]);
-    else if (length == 0)
-      out += "\xef\xbf\xbd";
-    else
-      out += text.substr(0, length);
-    text.remove_prefix(std::max<size_t>(length, 1));
-  }
-  return out + "\"";
+  std::string out;
+  plugin::append_json_string(text, &out, "\"\\\n\r\t");
+  return out;
 }
 
 namespace {

@@ -1,25 +1,8 @@
 #include "libs/io/net/net_log.h"
 
-namespace quorate::host {
+#include "libs/io/log/log.h"
 
-std::string json_quoted(std::string_view text) {
-  constexpr char kHex[] = "0123456789abcdef";
-  std::string out = "\"";
-  for (char c : text) {
-    auto u = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (u < 0x20 || u >= 0x7f) {
-      out += "\\u00";
-      out += kHex[u >> 4];
-      out += kHex[u & 15];
-    } else {
-      out += c;
-    }
-  }
-  return out += '"';
-}
+namespace quorate::host {
 
 // A misconfigured client fails in the same way many times a second. The rate limit bounds the set.
 bool CauseLog::State::is_repeated(uint64_t now_ns, std::string_view remote, std::string_view error) {
@@ -47,7 +30,7 @@ void CauseLog::write(Cause cause, uint64_t now_ns, std::string_view message, std
     return;
   }
   ++w.lines;
-  std::string fields = "{\"remote-addr\":" + json_quoted(remote) + ",\"error\":" + json_quoted(error);
+  std::string fields = "{\"remote-addr\":" + json_string(remote) + ",\"error\":" + json_string(error);
   if (w.left_out != 0) fields += ",\"suppressed\":" + std::to_string(w.left_out);
   fields += "}";
   w.left_out = 0;

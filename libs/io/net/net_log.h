@@ -12,9 +12,6 @@
 
 namespace quorate::host {
 
-// `text` as a JSON string with its quotes. Bytes that are not printable ASCII become \u00xx.
-std::string json_quoted(std::string_view text);
-
 class CauseLog {
  public:
   explicit CauseLog(plugin::Log* log) : log_(log), state_(std::make_shared<State>()) {}

@@ -1,6 +1,8 @@
 // The JSON escapers, base64 and the duration parser that the server, the tools and the plugins share.
 #include <gtest/gtest.h>
 
+#include <boost/locale/utf.hpp>
+
 #include "quorate/plugin/base64.h"
 #include "quorate/plugin/duration.h"
 #include "quorate/plugin/json_string.h"
@@ -32,12 +34,16 @@ TEST(JsonString, GosAlsoEscapesHtmlAndLineSeparators) {
   EXPECT_EQ(v2, "\"\\\"\\\\/\\u0008\\u000c" + rest);
 }
 
-TEST(JsonString, AgreesWithTheDecoderOnWhatIsUtf8) {
+TEST(JsonString, AgreesWithBoostOnWhatIsUtf8) {
+  namespace utf = boost::locale::utf;
   EXPECT_EQ(utf8_character_size(""), 0u);
   for (int start = 0x8000; start <= 0xffff; ++start) {
     for (const char* tail : {"", "\x80", "\xbf\xbf", "\x7f\x80", "\x80\xc0"}) {
       const std::string text = std::string{static_cast<char>(start >> 8), static_cast<char>(start)} + tail;
-      ASSERT_EQ(utf8_character_size(text), wire::utf8_sequence_size(text)) << testing::PrintToString(text);
+      auto next = text.begin();
+      const bool is_valid = utf::is_valid_codepoint(utf::utf_traits<char>::decode(next, text.end()));
+      ASSERT_EQ(utf8_character_size(text), is_valid ? next - text.begin() : 0)
+          << testing::PrintToString(text);
     }
   }
 }

@@ -53,9 +53,9 @@ constexpr std::array<std::string_view, 12> kHostOnly = {
 constexpr std::array<std::string_view, 8> kNotInCore = {"thread",     "future", "regex",    "fstream",
                                                         "filesystem", "ctime",  "iostream", "syncstream"};
 // Of Boost, core may use what is header-only and does no I/O.
-constexpr std::array<std::string_view, 8> kCoreBoost = {
-    "boost/uuid",   "boost/intrusive", "boost/container", "boost/container_hash",
-    "boost/endian", "boost/unordered", "boost/version",   "boost/config"};
+constexpr std::array<std::string_view, 10> kCoreBoost = {
+    "boost/algorithm",      "boost/locale/utf.hpp", "boost/uuid",      "boost/intrusive", "boost/container",
+    "boost/container_hash", "boost/endian",         "boost/unordered", "boost/version",   "boost/config"};
 
 bool is_system_header(std::string_view name) {  // <unistd.h>, <sys/stat.h>
   return ends_with(name, ".h") &&
