@@ -1,6 +1,7 @@
 #include "console/embed/route.h"
 
 #include "console/embed/files.h"
+#include "quorate/plugin/bytes.h"
 
 namespace quorate::console {
 namespace {
@@ -13,7 +14,7 @@ void serve(const plugin::Ref<Exchange>& exchange) {
   for (const Header& header : kHeaders) fields.push_back({header.name, header.value});
   // A page of another origin must not learn the name in the user's certificate.
   plugin::Connection* connection = exchange->needs_token() ? nullptr : exchange->connection();
-  const std::string_view user = connection != nullptr ? gateway::text(connection->info().principal) : "";
+  const std::string_view user = connection != nullptr ? as_text(connection->info().principal) : "";
   const Response response = respond(exchange->method(), exchange->path(), user);
   exchange->respond(response.status, response.content_type, response.body, std::move(fields));
 }

@@ -20,6 +20,7 @@
 #include "quorate/plugin/auth_certificate.h"
 #include "quorate/plugin/auth_lifecycle.h"
 #include "quorate/plugin/auth_policy.h"
+#include "quorate/plugin/bytes.h"
 
 namespace quorate::host {
 namespace {
@@ -29,8 +30,6 @@ using plugin::Code;
 using plugin::Status;
 
 constexpr uint32_t kPluginThreads = 4;
-
-ByteView view(std::string_view text) { return {text.data(), text.size()}; }
 
 // Counts it, and names the plugin in its text.
 Status failure_of(const std::string& plugin_name, PluginState& state, const Status& status) {
@@ -50,8 +49,8 @@ class PrincipalView {
  public:
   explicit PrincipalView(const Principal& principal) {
     groups_.reserve(principal.groups.size());
-    for (const std::string& group : principal.groups) groups_.push_back(view(group));
-    info_.name = view(principal.name);
+    for (const std::string& group : principal.groups) groups_.push_back(as_bytes(group));
+    info_.name = as_bytes(principal.name);
     info_.external = principal.external ? 1 : 0;
     info_.groups = {groups_.data(), groups_.size()};
     info_.auth_revision = principal.auth_revision;
@@ -316,7 +315,8 @@ class Backend final : public HostAuthBackend {
     request.call = [name = std::string(name), password = std::string(password)](const AuthPlugin& entry,
                                                                                 const Reply& reply) {
       reply.call_with<VerifierCompletion>([&](plugin::Completion* completion) {
-        entry.query<plugin::PasswordVerifier>()->verify_password(view(name), view(password), completion);
+        entry.query<plugin::PasswordVerifier>()->verify_password(as_bytes(name), as_bytes(password),
+                                                                 completion);
       });
     };
     request.check = [](const AuthResult& result) {
@@ -379,17 +379,19 @@ class Backend final : public HostAuthBackend {
     std::vector<plugin::KeyUse> uses;
     uses.reserve(keys.size());
     for (const KeyAccess& key : keys)
-      uses.push_back({view(key.key), view(key.range_end), key.write ? 1u : 0u});
+      uses.push_back({as_bytes(key.key), as_bytes(key.range_end), key.write ? 1u : 0u});
     std::vector<ByteView> roles;
     roles.reserve(details.roles.size());
-    for (const std::string& role : details.roles) roles.push_back(view(role));
-    const plugin::CallerInfo caller{
-        .principal = &who.info(), .roles = {roles.data(), roles.size()}, .address = view(details.address)};
+    for (const std::string& role : details.roles) roles.push_back(as_bytes(role));
+    const plugin::CallerInfo caller{.principal = &who.info(),
+                                    .roles = {roles.data(), roles.size()},
+                                    .address = as_bytes(details.address)};
     const plugin::View<plugin::KeyUse> used(uses.data(), uses.size());
     for (const auto& authorizer : authorizers_) {
       const Status status = authorizer.ask(watchdog_.get(), [&](const Authorizers& asked) {
-        return asked.with_caller != nullptr ? asked.with_caller->authorize(caller, view(method_path), used)
-                                            : asked.plain->authorize(who.info(), view(method_path), used);
+        return asked.with_caller != nullptr
+                   ? asked.with_caller->authorize(caller, as_bytes(method_path), used)
+                   : asked.plain->authorize(who.info(), as_bytes(method_path), used);
       });
       if (!status.ok()) return failure_of(authorizer.name, *authorizer.state, status);
       authorizer.state->failures.on_success();
@@ -433,7 +435,7 @@ class Backend final : public HostAuthBackend {
     ChainRequest request;
     request.call = [token](const AuthPlugin& entry, const Reply& reply) {
       reply.call_with<VerifierCompletion>([&](plugin::Completion* completion) {
-        entry.query<plugin::TokenVerifier>()->verify_token(view(token), completion);
+        entry.query<plugin::TokenVerifier>()->verify_token(as_bytes(token), completion);
       });
     };
     request.check = [this](const AuthResult& result) {

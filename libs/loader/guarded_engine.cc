@@ -12,6 +12,7 @@
 #include "libs/io/watchdog/exit_permit.h"
 #include "libs/io/watchdog/hang_rule.h"
 #include "libs/io/watchdog/probe.h"
+#include "quorate/plugin/bytes.h"
 #include "quorate/plugin/storage_load.h"
 #include "quorate/plugin/storage_space.h"
 
@@ -30,8 +31,6 @@ using std::chrono::nanoseconds;
 constexpr nanoseconds kSecond = std::chrono::seconds(1);
 constexpr int kLongCallFactor = 60;
 constexpr char kCaller[] = "host/storage";
-
-std::string_view text(ByteView v) { return {v.chars(), v.size}; }
 
 enum class Pace {
   kRead,
@@ -168,7 +167,7 @@ class CheckedSink final : public plugin::ReadSink {
     if (scan_ == nullptr && (position >= keys_ || count_ >= keys_))
       return refuse(Code::kInternal, " returned a result that was not asked for");
     // Damaged keys look like this in an engine without checksums, and corruption starts a repair.
-    if (scan_ != nullptr && !is_next(text(key)))
+    if (scan_ != nullptr && !is_next(as_text(key)))
       return refuse(Code::kCorruption, " returned a key out of order or out of range");
     ++count_;
     const uint32_t more = sink_->entry(position, found, key, value);
@@ -185,7 +184,7 @@ class CheckedSink final : public plugin::ReadSink {
 
  private:
   bool is_next(std::string_view key) {
-    if (key < text(scan_->begin) || (!scan_->end.empty() && key >= text(scan_->end))) return false;
+    if (key < as_text(scan_->begin) || (!scan_->end.empty() && key >= as_text(scan_->end))) return false;
     if (count_ != 0 && (scan_->reverse != 0 ? key >= last_key_ : key <= last_key_)) return false;
     last_key_ = key;
     return true;
@@ -315,13 +314,13 @@ class GuardedStore final : public plugin::Counted<plugin::Store>,
   bool is_missing(const plugin::WriteOp& op) {
     struct Comparison final : plugin::ReadSink {
       uint32_t entry(uint64_t, uint32_t found, ByteView, ByteView value) noexcept override {
-        is_equal = found != 0 && text(value) == expected;
+        is_equal = found != 0 && as_text(value) == expected;
         return 1;
       }
       std::string_view expected;
       bool is_equal = false;
     } comparison;
-    comparison.expected = text(op.value);
+    comparison.expected = as_text(op.value);
     Ref<plugin::ReadView> view;
     if (op.kind != plugin::WriteKind::kPut || !new_read_view(view.out()).ok()) return false;
     const Status s = view->get(op.keyspace, op.key, &comparison);

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "identity.h"
+#include "quorate/plugin/bytes.h"
 
 namespace quorate::tls {
 namespace {
@@ -29,8 +30,6 @@ constexpr std::string_view kUseHttps =
 constexpr char kPeerCaAdvice[] =
     "; it needs this member's CA in --peer-trusted-ca-file. To move a running cluster to TLS, follow "
     "docs/operate/tls.md";
-
-ByteView view_of(std::string_view text) { return {text.data(), text.size()}; }
 
 // What OpenSSL reads and writes instead of a socket.
 struct Wire {
@@ -208,7 +207,7 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>,
       return Status(Code::kInvalid, "the response is not TLS; the peer may be listening on an http URL");
     if (ssl_) return Status(Code::kInvalid, "malformed TLS record");
     if (waiting_[0] >= 'A' && waiting_[0] <= 'Z' && !waiting_.starts_with("PRI ")) {
-      const Buffer response = Buffer::copy_of(view_of(kUseHttps));
+      const Buffer response = Buffer::copy_of(as_bytes(kUseHttps));
       sink->to_wire({&response, 1});
     }
     return Status(Code::kInvalid,
@@ -228,7 +227,7 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>,
     result_ = plugin::guarded([&] {
       ERR_clear_error();
       if (Status s = ssl_ ? Status() : make_ssl(); !s.ok()) return s;
-      wire_.in = view_of(input_);
+      wire_.in = as_bytes(input_);
       const int result = SSL_do_handshake(ssl_.get());
       if (result == 1) return check_peer();
       if (SSL_get_error(ssl_.get(), result) == SSL_ERROR_WANT_READ) return Status();
@@ -290,12 +289,12 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>,
       seen_ = setup_.seen_clients->add(principal, handshake_, *policy_);
       certificate_ = make_client_certificate(std::move(handshake_.chain), trusted);
     }
-    sink->secured({alpn, alpn_size}, view_of(principal));
+    sink->secured({alpn, alpn_size}, as_bytes(principal));
     const std::string early = std::string(wire_.in.chars(), wire_.in.size) + waiting_;
     std::string().swap(input_);
     std::string().swap(waiting_);
     policy_.reset();  // renegotiation is off, so OpenSSL does not call it again
-    return decrypt(view_of(early), sink);
+    return decrypt(as_bytes(early), sink);
   }
 
   // A certificate that is revoked while its connection is open carries no further data.

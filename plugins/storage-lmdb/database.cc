@@ -7,6 +7,7 @@
 #include <map>
 #include <string_view>
 
+#include "quorate/plugin/bytes.h"
 #include "quorate/plugin/options.h"
 
 namespace quorate::lmdb {
@@ -20,9 +21,7 @@ constexpr size_t kBucketPrefix = 510;
 constexpr uint64_t kCopyBytes = 8 << 20;  // of one transaction, whose pages LMDB keeps in memory
 constexpr uint64_t kNearlyFull = 1 << 20;
 
-std::string_view text(ByteView v) { return {v.chars(), v.size}; }
 std::string_view text(MDB_val v) { return {static_cast<const char*>(v.mv_data), v.mv_size}; }
-ByteView bytes(std::string_view v) { return {v.data(), v.size()}; }
 MDB_val val(std::string_view v) { return {v.size(), const_cast<char*>(v.empty() ? "" : v.data())}; }
 
 class StoredKey {
@@ -84,17 +83,17 @@ int erase(MDB_txn* txn, MDB_dbi tree, MDB_val* key) {
 
 int apply(MDB_txn* txn, MDB_dbi tree, const plugin::WriteOp& op) {
   const bool is_put = op.kind == plugin::WriteKind::kPut;
-  StoredKey key(text(op.key));
+  StoredKey key(as_text(op.key));
   if (op.key.size < kBucketPrefix)
-    return is_put ? put(txn, tree, key.get(), text(op.value)) : erase(txn, tree, key.get());
+    return is_put ? put(txn, tree, key.get(), as_text(op.value)) : erase(txn, tree, key.get());
   MDB_val stored{};
   Bucket bucket;
   int code = mdb_get(txn, tree, key.get(), &stored);
   if (code == 0) code = decode(text(stored), &bucket);
   if (code != 0 && code != MDB_NOTFOUND) return code;
-  const std::string_view rest = text(op.key).substr(kBucketPrefix);
+  const std::string_view rest = as_text(op.key).substr(kBucketPrefix);
   bucket.erase(rest);
-  if (is_put) bucket.emplace(rest, text(op.value));
+  if (is_put) bucket.emplace(rest, as_text(op.value));
   return bucket.empty() ? erase(txn, tree, key.get()) : put(txn, tree, key.get(), encode(bucket));
 }
 
@@ -111,7 +110,7 @@ class Cursor {
   // To the entry where a scan starts, or the one just outside its range.
   int seek(const plugin::ScanOptions& options) {
     if (options.reverse != 0 && options.end.empty()) return move(MDB_LAST);
-    StoredKey start(text(options.reverse != 0 ? options.end : options.begin));
+    StoredKey start(as_text(options.reverse != 0 ? options.end : options.begin));
     key = *start.get();
     const int code = move(MDB_SET_RANGE);
     return code == MDB_NOTFOUND && options.reverse != 0 ? move(MDB_LAST) : code;
@@ -126,9 +125,9 @@ class Cursor {
 // Passes the entries within a scan's range to its sink. The methods return false to end the scan.
 struct ScanFilter {
   bool entry(std::string_view key, std::string_view value) {
-    if (key < text(options.begin)) return options.reverse == 0;
-    if (!options.end.empty() && key >= text(options.end)) return options.reverse != 0;
-    return sink->entry(position++, 1, bytes(key), bytes(value)) != 0;
+    if (key < as_text(options.begin)) return options.reverse == 0;
+    if (!options.end.empty() && key >= as_text(options.end)) return options.reverse != 0;
+    return sink->entry(position++, 1, as_bytes(key), as_bytes(value)) != 0;
   }
   bool bucket(std::string_view prefix, const Bucket& entries) {
     std::string key;
@@ -283,15 +282,15 @@ Status Database::begin_read(Transaction* out) const { return status_of(begin(MDB
 
 Status Database::get(MDB_txn* txn, uint32_t keyspace, ByteView key, ByteView* value) const {
   MDB_val stored{};
-  const int code = mdb_get(txn, trees_[keyspace], StoredKey(text(key)).get(), &stored);
+  const int code = mdb_get(txn, trees_[keyspace], StoredKey(as_text(key)).get(), &stored);
   if (code != 0) return code == MDB_NOTFOUND ? Status(Code::kNotFound) : status_of(code, "read");
-  *value = bytes(text(stored));
+  *value = as_bytes(text(stored));
   if (key.size < kBucketPrefix) return Status();
   Bucket bucket;
   if (Status s = status_of(decode(text(stored), &bucket), "read"); !s.ok()) return s;
-  const auto found = bucket.find(text(key).substr(kBucketPrefix));
+  const auto found = bucket.find(as_text(key).substr(kBucketPrefix));
   if (found == bucket.end()) return Status(Code::kNotFound);
-  *value = bytes(found->second);
+  *value = as_bytes(found->second);
   return Status();
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "quorate/plugin/bytes.h"
 #include "quorate/plugin/options.h"
 #include "quorate/plugin/storage.h"
 #include "tree.h"
@@ -17,9 +18,6 @@ using plugin::Code;
 using plugin::Mark;
 using plugin::Status;
 using plugin::View;
-
-std::string_view text(ByteView v) { return {v.chars(), static_cast<size_t>(v.size)}; }
-ByteView bytes(std::string_view v) { return {v.data(), v.size()}; }
 
 Status no_keyspace(uint32_t keyspace) {
   return Status(Code::kInvalid, "no keyspace " + std::to_string(keyspace) + " was opened");
@@ -47,9 +45,9 @@ class MemoryView final : public plugin::Counted<plugin::ReadView> {
   Status get(uint32_t keyspace, ByteView key, plugin::ReadSink* sink) noexcept override {
     return plugin::guarded([&] {
       if (Status s = check(keyspace); !s.ok()) return s;
-      const Entry* entry = version_.keyspaces[keyspace].find(text(key));
+      const Entry* entry = version_.keyspaces[keyspace].find(as_text(key));
       if (entry == nullptr) return Status(Code::kNotFound);
-      sink->entry(0, 1, key, bytes(entry->value()));
+      sink->entry(0, 1, key, as_bytes(entry->value()));
       return Status();
     });
   }
@@ -58,8 +56,8 @@ class MemoryView final : public plugin::Counted<plugin::ReadView> {
     return plugin::guarded([&] {
       if (Status s = check(keyspace); !s.ok()) return s;
       for (uint64_t i = 0; i < keys.size; ++i) {
-        const Entry* entry = version_.keyspaces[keyspace].find(text(keys[i]));
-        sink->entry(i, entry != nullptr, keys[i], entry == nullptr ? ByteView() : bytes(entry->value()));
+        const Entry* entry = version_.keyspaces[keyspace].find(as_text(keys[i]));
+        sink->entry(i, entry != nullptr, keys[i], entry == nullptr ? ByteView() : as_bytes(entry->value()));
       }
       return Status();
     });
@@ -70,10 +68,10 @@ class MemoryView final : public plugin::Counted<plugin::ReadView> {
       if (Status s = check(options.keyspace); !s.ok()) return s;
       uint64_t position = 0;
       auto visit = [&](const Entry& e) {
-        return sink->entry(position++, 1, bytes(e.key()), bytes(e.value())) != 0;
+        return sink->entry(position++, 1, as_bytes(e.key()), as_bytes(e.value())) != 0;
       };
-      version_.keyspaces[options.keyspace].scan(text(options.begin), text(options.end), options.reverse != 0,
-                                                visit);
+      version_.keyspaces[options.keyspace].scan(as_text(options.begin), as_text(options.end),
+                                                options.reverse != 0, visit);
       return Status();
     });
   }
@@ -139,8 +137,8 @@ class MemoryStore final : public plugin::Counted<plugin::Store> {
         entries += tree.entries();
         size += tree.bytes();
       }
-      sink->statistic(bytes("memory.entries"), bytes(std::to_string(entries)));
-      sink->statistic(bytes("memory.bytes"), bytes(std::to_string(size)));
+      sink->statistic(as_bytes("memory.entries"), as_bytes(std::to_string(entries)));
+      sink->statistic(as_bytes("memory.bytes"), as_bytes(std::to_string(size)));
       return Status();
     });
   }
@@ -165,13 +163,13 @@ class MemoryStore final : public plugin::Counted<plugin::Store> {
     Tree& tree = version->keyspaces[op.keyspace];
     switch (op.kind) {
       case plugin::WriteKind::kPut:
-        tree.put(text(op.key), text(op.value));
+        tree.put(as_text(op.key), as_text(op.value));
         return Status();
       case plugin::WriteKind::kDelete:
-        tree.erase(text(op.key));
+        tree.erase(as_text(op.key));
         return Status();
       case plugin::WriteKind::kDeleteRange:
-        tree.erase_range(text(op.key), text(op.value));
+        tree.erase_range(as_text(op.key), as_text(op.value));
         return Status();
     }
     return Status(Code::kUnsupported, "a write of kind " + std::to_string(static_cast<uint32_t>(op.kind)));

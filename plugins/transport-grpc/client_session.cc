@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "grpc_text.h"
+#include "quorate/plugin/bytes.h"
 
 namespace quorate::grpc {
 namespace {
@@ -10,10 +11,6 @@ namespace {
 using plugin::Code;
 using plugin::EndCause;
 using plugin::Status;
-
-std::string_view text(plugin::ByteView v) {
-  return v.empty() ? std::string_view() : std::string_view(v.chars(), v.size);
-}
 
 uint32_t number(std::string_view value, uint32_t otherwise) {
   uint32_t n = 0;
@@ -70,7 +67,7 @@ void ClientCall::give_up(EndCause cause, uint32_t code, std::string why) {
 
 ClientSessionImpl::ClientSessionImpl(plugin::Connection* connection, const Options& options,
                                      const plugin::DialInfo& info)
-    : SessionOf(connection, options, false), authority_(text(info.authority)), events_(info.events) {}
+    : SessionOf(connection, options, false), authority_(as_text(info.authority)), events_(info.events) {}
 
 Status ClientSessionImpl::make(plugin::Connection* connection, const Options& options,
                                const plugin::DialInfo& info, plugin::ClientSession** out) {
@@ -93,8 +90,8 @@ Status ClientSessionImpl::open(const plugin::CallInfo& info, plugin::StreamReade
   HeaderList& list = scratch_headers();
   list.add_static(":method", "POST");
   list.add_static(":scheme", connection_->info().secure != 0 ? "https" : "http");
-  list.add(":path", text(info.method));
-  list.add(":authority", info.authority.empty() ? std::string_view(authority_) : text(info.authority));
+  list.add(":path", as_text(info.method));
+  list.add(":authority", info.authority.empty() ? std::string_view(authority_) : as_text(info.authority));
   list.add_static("content-type", "application/grpc");
   list.add_static("user-agent", "quorate");
   list.add_static("te", "trailers");

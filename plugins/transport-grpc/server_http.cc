@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "quorate/plugin/bytes.h"
 #include "server_session.h"
 
 namespace quorate::grpc {
@@ -12,12 +13,9 @@ using plugin::Buffer;
 using plugin::Header;
 using plugin::View;
 
-std::string_view text(plugin::ByteView v) { return {v.chars(), v.size}; }
-plugin::ByteView bytes(std::string_view s) { return {s.data(), s.size()}; }
-
 std::string_view find_header(View<Header> headers, std::string_view name) {
   for (const Header& header : headers)
-    if (text(header.name) == name) return text(header.value);
+    if (as_text(header.name) == name) return as_text(header.value);
   return {};
 }
 
@@ -61,14 +59,14 @@ void ServerCall::submit_http_head(uint32_t status, View<Header> headers, uint64_
   list.add(":status", status_text);
   const auto is_control = [](char c) { return static_cast<uint8_t>(c) < ' ' || c == '\x7f'; };
   for (const Header& header : headers) {
-    const std::string_view value = text(header.value);
+    const std::string_view value = as_text(header.value);
     if (std::none_of(value.begin(), value.end(), is_control)) {
-      list.add(text(header.name), value);
+      list.add(as_text(header.name), value);
       continue;
     }
     std::string cleaned(value);
     std::replace_if(cleaned.begin(), cleaned.end(), is_control, ' ');
-    list.add_owned(text(header.name), std::move(cleaned));
+    list.add_owned(as_text(header.name), std::move(cleaned));
   }
   if (body_size != plugin::HttpWriter::kStreamed && status != 204 && status != 304)
     list.add("content-length", size_text);
@@ -90,8 +88,8 @@ void ServerCall::abort_http() {
 
 void ServerCall::refuse_http(uint32_t status, std::string_view why) {
   if (out.has_started()) return abort_http();
-  const Header type{bytes("content-type"), bytes("text/plain; charset=utf-8")};
-  const Buffer body = Buffer::copy_of(bytes(std::string(why) + "\n"));
+  const Header type{as_bytes("content-type"), as_bytes("text/plain; charset=utf-8")};
+  const Buffer body = Buffer::copy_of(as_bytes(std::string(why) + "\n"));
   submit_http_head(status, {&type, 1}, body.size());
   out.append({&body, 1});
   finish_http();
@@ -101,10 +99,10 @@ void ServerSession::hand_over_http(ServerCall* call, RequestHead* head) {
   const HeaderBlock& fields = head->fields;
   const std::string_view method = head->is_post ? "POST" : std::string_view(head->method);
   plugin::HttpRequest request;
-  request.method = bytes(method);
-  request.target = bytes(fields.text(HeaderBlock::kPath));
-  request.authority =
-      bytes(fields.text(fields.has(HeaderBlock::kAuthority) ? HeaderBlock::kAuthority : HeaderBlock::kHost));
+  request.method = as_bytes(method);
+  request.target = as_bytes(fields.text(HeaderBlock::kPath));
+  request.authority = as_bytes(
+      fields.text(fields.has(HeaderBlock::kAuthority) ? HeaderBlock::kAuthority : HeaderBlock::kHost));
   request.headers = head->plain_fields.view();
   request.connection = connection_.get();
   const uint64_t limit = max_http_message(limits_);

@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "grpc_text.h"
+#include "quorate/plugin/bytes.h"
 #include "quorate/plugin/prefetch.h"
 #include "quorate/plugin/transport_room.h"
 
@@ -19,10 +20,6 @@ constexpr uint64_t kDrainWait =
 constexpr uint64_t kMostWaiting = 4u << 20;    // bytes of calls that wait to begin; beyond, they do
 constexpr uint64_t kShareAgain = 100'000'000;  // ns, until more calls may begin because others have gone
 constexpr std::string_view kGrpcType = "application/grpc";
-
-std::string_view text(plugin::ByteView v) {
-  return v.empty() ? std::string_view() : std::string_view(v.chars(), v.size);
-}
 
 std::string_view code_text(uint32_t code) {
   constexpr std::string_view kTexts[] = {"0", "1",  "2",  "3",  "4",  "5",  "6",  "7", "8",
@@ -129,13 +126,14 @@ void ServerCall::finish(uint32_t code, plugin::ByteView why, plugin::View<plugin
   // Behind a part of a message, Go's client takes any trailers for "unexpected EOF".
   if (code == kGrpcDeadlineExceeded && long_left_ != 0) return session->reset_stream(this, NGHTTP2_CANCEL);
   code_ = code;
-  if (!why.empty()) set_text(text(why));
+  if (!why.empty()) set_text(as_text(why));
   if (must_truncate) return static_cast<ServerSession*>(session)->truncate(this);
   if (!out.has_started() || out.bytes() == 0) {
     // Nothing of the body is left: the trailers go directly, even when the peer's window is closed.
     end_response(trailers);
   } else {
-    for (const plugin::Header& t : trailers) ending().trailers.emplace_back(text(t.name), text(t.value));
+    for (const plugin::Header& t : trailers)
+      ending().trailers.emplace_back(as_text(t.name), as_text(t.value));
   }
   session->resume(this);
 }

@@ -7,6 +7,7 @@
 
 #include "callbacks.h"
 #include "grpc_text.h"
+#include "quorate/plugin/bytes.h"
 #include "quorate/plugin/transport_close.h"
 
 // New in nghttp2 1.67. It is weak, because the library may be newer or older than the build's.
@@ -75,9 +76,6 @@ nghttp2_nv field(std::string_view name, std::string_view value, uint8_t flags) {
   auto bytes = [](std::string_view s) { return reinterpret_cast<uint8_t*>(const_cast<char*>(s.data())); };
   return {bytes(name), bytes(value), name.size(), value.size(), flags};
 }
-std::string_view text(plugin::ByteView v) {
-  return v.empty() ? std::string_view() : std::string_view(v.chars(), v.size);
-}
 }  // namespace
 
 void HeaderList::clear() {
@@ -102,14 +100,14 @@ void HeaderList::add_owned(std::string_view name, std::string value) {
 
 void HeaderList::add_metadata(plugin::View<plugin::Header> metadata) {
   for (const plugin::Header& header : metadata) {
-    std::string_view name = text(header.name);
+    std::string_view name = as_text(header.name);
     if (is_reserved_header(name)) continue;
     if (!is_binary_header(name)) {
-      add(name, text(header.value));
+      add(name, as_text(header.value));
       continue;
     }
     std::string encoded;
-    base64_encode(text(header.value), &encoded);
+    base64_encode(as_text(header.value), &encoded);
     add_owned(name, std::move(encoded));
   }
 }
@@ -526,7 +524,8 @@ int SessionCore::frame_sent(const nghttp2_frame& frame) {
         goaway_sent_ = true;
         pull_room_ = 0;
       } else if (frame.goaway.error_code != NGHTTP2_NO_ERROR) {  // nghttp2's own
-        log_goaway(frame.goaway.error_code, text({frame.goaway.opaque_data, frame.goaway.opaque_data_len}));
+        log_goaway(frame.goaway.error_code,
+                   as_text({frame.goaway.opaque_data, frame.goaway.opaque_data_len}));
       }
       break;
     default:

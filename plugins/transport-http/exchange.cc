@@ -58,7 +58,7 @@ void Exchange::respond(uint32_t status, plugin::View<plugin::Header> headers, ui
   head += ' ';
   head += reason_phrase(status);
   head += "\r\n";
-  for (const plugin::Header& header : headers) add_header(text(header.name), text(header.value), &head);
+  for (const plugin::Header& header : headers) add_header(as_text(header.name), as_text(header.value), &head);
   add_framing(status, body_size, &head);
   head += "\r\n";
   in_work_ = 0;

@@ -105,7 +105,7 @@ class BeastParser final : public Parser, private beast::http::basic_parser<true>
       return refuse(400, "a header field must not continue on the next line", error);
     const size_t start = head_->names.size();
     for (const char c : name) head_->names += c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    head_->headers.push_back({{head_->names.data() + start, name.size()}, bytes(std_view(value))});
+    head_->headers.push_back({{head_->names.data() + start, name.size()}, as_bytes(std_view(value))});
     switch (known) {
       case field::host:
         ++hosts_;

@@ -7,12 +7,10 @@
 #include <string_view>
 #include <vector>
 
+#include "quorate/plugin/bytes.h"
 #include "quorate/plugin/transport.h"
 
 namespace quorate::http {
-
-inline std::string_view text(plugin::ByteView v) { return {v.chars(), v.size}; }
-inline plugin::ByteView bytes(std::string_view s) { return {s.data(), s.size()}; }
 
 // Why a request is refused.
 struct Fault {

@@ -33,8 +33,8 @@ class Transport final : public plugin::Counted<plugin::Transport>,
   // A method in capitals and a space, except for PRI, which begins HTTP/2.
   Match match(ByteView first_bytes, ByteView alpn) noexcept override {
     constexpr size_t kMaxMethod = 20;
-    if (!alpn.empty() && text(alpn) != kAlpn) return Match::kNo;
-    const std::string_view start = text(first_bytes).substr(0, kMaxMethod);
+    if (!alpn.empty() && as_text(alpn) != kAlpn) return Match::kNo;
+    const std::string_view start = as_text(first_bytes).substr(0, kMaxMethod);
     const size_t end = start.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ");
     if (end == std::string_view::npos) return start.size() < kMaxMethod ? Match::kNeedMore : Match::kNo;
     return end != 0 && start[end] == ' ' && start.substr(0, end) != "PRI" ? Match::kYes : Match::kNo;

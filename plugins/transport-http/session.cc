@@ -54,9 +54,9 @@ Status Session::on_data(plugin::ByteView data) noexcept {
     heard(data.size);
     last_data_ns_ = connection_->now_ns();
     if (input_.empty()) {
-      input_ = text(data).substr(read(text(data)));
+      input_ = as_text(data).substr(read(as_text(data)));
     } else {
-      input_ += text(data);
+      input_ += as_text(data);
       read_buffered();
     }
     settle();
@@ -190,9 +190,9 @@ void Session::begin_exchange(const Head& head, std::unique_ptr<Parser> parser) {
   exchange_ = plugin::make<Exchange>(this, head, std::move(parser));
   Exchange& exchange = *exchange_;
   plugin::HttpRequest request;
-  request.method = bytes(head.method);
-  request.target = bytes(head.target);
-  request.authority = bytes(head.host);
+  request.method = as_bytes(head.method);
+  request.target = as_bytes(head.target);
+  request.authority = as_bytes(head.host);
   request.headers = {head.headers.data(), head.headers.size()};
   request.connection = connection_.get();
   request.is_websocket = head.websocket_key.empty() ? 0 : 1;
@@ -234,7 +234,7 @@ size_t Session::take_body(std::string_view data) {
       is_blocked_ = true;
       return 0;
     }
-    const uint64_t end = exchange.reader_->find_message_end(bytes(data));
+    const uint64_t end = exchange.reader_->find_message_end(as_bytes(data));
     if (end != 0) taken = std::min<uint64_t>(end, taken);
     const uint64_t limit = max_http_message(limits_), size = exchange.message_.size();
     if (size + taken > limit) {
@@ -340,7 +340,7 @@ void Session::end_exchange(EndCause cause, std::string_view why) {
   plugin::End end;
   end.cause = cause;
   end.code = cause == EndCause::kFinished ? 0 : kGrpcCancelled;
-  end.text = bytes(why);
+  end.text = as_bytes(why);
   reader->on_end(end);
 }
 

@@ -54,7 +54,7 @@ void ClientCall::give_up(EndCause cause, uint32_t code, std::string why) {
 
 ClientSessionImpl::ClientSessionImpl(plugin::Connection* connection, const Options& options,
                                      const plugin::DialInfo& info)
-    : SessionOf(connection, options, false), authority_(text(info.authority)), events_(info.events) {}
+    : SessionOf(connection, options, false), authority_(as_text(info.authority)), events_(info.events) {}
 
 Status ClientSessionImpl::make(plugin::Connection* connection, const Options& options,
                                const plugin::DialInfo& info, plugin::ClientSession** out) {
@@ -71,18 +71,18 @@ Status ClientSessionImpl::open_call(const plugin::CallInfo& info, plugin::Stream
 
 Status ClientSessionImpl::encode_open(const plugin::CallInfo& info, std::string* block) const {
   const std::string_view authority =
-      info.authority.empty() ? std::string_view(authority_) : text(info.authority);
-  if (info.method.empty() || info.method.size > UINT16_MAX || !printable(text(info.method)))
+      info.authority.empty() ? std::string_view(authority_) : as_text(info.authority);
+  if (info.method.empty() || info.method.size > UINT16_MAX || !printable(as_text(info.method)))
     return failed(Code::kInvalid, "invalid method name");
   if (authority.size() > UINT16_MAX || !printable(authority))
     return failed(Code::kInvalid, "invalid authority");
   for (const plugin::Header& h : info.metadata) {
-    if (!valid_name(text(h.name)) || !valid_value(text(h.name), text(h.value)))
+    if (!valid_name(as_text(h.name)) || !valid_value(as_text(h.name), as_text(h.value)))
       return failed(Code::kInvalid, "invalid metadata name or value");
   }
   Builder b;
   b.number<uint64_t>(0);  // the time that remains, when it is sent
-  b.text16(text(info.method));
+  b.text16(as_text(info.method));
   b.text16(authority);
   append_headers(info.metadata, &b);
   if (b.view().size() > (peer_ready_ ? peer_.max_frame : kLeastFrame))
@@ -208,7 +208,7 @@ void ClientSessionImpl::drained(Call* base) {
   plugin::End e;
   e.cause = EndCause::kFinished;
   e.code = call->code_;
-  e.text = bytes(call->text_);
+  e.text = as_bytes(call->text_);
   e.trailers = {call->metadata.data(), call->metadata.size()};
   end(call, e);
   detach(call);

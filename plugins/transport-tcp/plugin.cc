@@ -31,12 +31,12 @@ class TcpTransport final : public plugin::Counted<plugin::Transport>, public plu
   }
   // Another ALPN is someone else's; without one the magic decides.
   Match match(ByteView first_bytes, ByteView alpn) noexcept override {
-    if (!alpn.empty() && text(alpn) != kAlpn) return Match::kNo;
-    const std::string_view begin = text(first_bytes).substr(0, kMagic.size());
+    if (!alpn.empty() && as_text(alpn) != kAlpn) return Match::kNo;
+    const std::string_view begin = as_text(first_bytes).substr(0, kMagic.size());
     if (begin != kMagic.substr(0, begin.size())) return Match::kNo;
     return begin.size() < kMagic.size() ? Match::kNeedMore : Match::kYes;
   }
-  ByteView alpn() noexcept override { return bytes(kAlpn); }
+  ByteView alpn() noexcept override { return as_bytes(kAlpn); }
   Status serve(plugin::Connection* connection, plugin::CallHandler* handler,
                plugin::Session** out) noexcept override {
     return plugin::guarded([&] { return ServerSession::make(connection, options_, handler, intake_, out); });

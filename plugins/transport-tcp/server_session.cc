@@ -18,7 +18,7 @@ void ServerCall::write(plugin::View<plugin::Buffer> message) noexcept {
   uint64_t size = 0;
   for (const plugin::Buffer& piece : message) size += piece.size();
   std::string why;
-  if (session->too_large(size, &why)) return finish(kGrpcResourceExhausted, bytes(why), {});
+  if (session->too_large(size, &why)) return finish(kGrpcResourceExhausted, as_bytes(why), {});
   started_ = has_response = true;
   session->write(this, message, static_cast<uint32_t>(size));
 }
@@ -47,7 +47,7 @@ void ServerCall::finish(uint32_t code, plugin::ByteView why, plugin::View<plugin
   finishing = discarding = true;
   session->set_request(this, 0);
   local_code = code;
-  local_text = text(why).substr(0, kMaxText);
+  local_text = as_text(why).substr(0, kMaxText);
   Builder b;
   b.number(code);
   b.text32(local_text);
@@ -182,8 +182,8 @@ Status ServerSession::opened(const Frame& frame) {
   call->block = frame.keep(0);
   Cursor in(call->block.view());
   const auto remaining = in.number<uint64_t>();
-  call->info_.method = bytes(in.text16());
-  call->info_.authority = bytes(in.text16());
+  call->info_.method = as_bytes(in.text16());
+  call->info_.authority = as_bytes(in.text16());
   uint64_t cost = call->info_.method.size + call->info_.authority.size;
   std::string why = "its fields are longer than the frame";
   bool sound = in.ok() && read_headers(&in, &call->metadata, &cost, &why);
@@ -191,8 +191,8 @@ Status ServerSession::opened(const Frame& frame) {
     sound = false;
     why = "extra bytes after the headers";
   }
-  if (sound && (call->info_.method.empty() || !printable(text(call->info_.method)) ||
-                !printable(text(call->info_.authority)))) {
+  if (sound && (call->info_.method.empty() || !printable(as_text(call->info_.method)) ||
+                !printable(as_text(call->info_.authority)))) {
     sound = false;
     why = "invalid method or authority";
   }
@@ -224,14 +224,14 @@ void ServerSession::hand_over(ServerCall* call, uint64_t remaining_ns) {
   handler_->on_call(info, call, &reader);
   call->reader = reader;
   if (reader != nullptr) return;
-  if (!call->finishing) call->finish(kGrpcInternal, bytes("no handler accepted the call"), {});
+  if (!call->finishing) call->finish(kGrpcInternal, as_bytes("no handler accepted the call"), {});
   call->ended = true;
   call->discarding = true;
 }
 
 void ServerSession::refuse_message(Call* base, uint32_t code, std::string_view why) {
   auto* call = static_cast<ServerCall*>(base);
-  call->finish(code, bytes(why), {});
+  call->finish(code, as_bytes(why), {});
   end(call, EndCause::kProtocolError, code, why);
 }
 

@@ -113,7 +113,7 @@ void SessionCore::end(Call* call, EndCause cause, uint32_t code, std::string_vie
   plugin::End e;
   e.cause = cause;
   e.code = code;
-  e.text = bytes(why);
+  e.text = as_bytes(why);
   end(call, e);
 }
 

@@ -228,7 +228,7 @@ Status SessionCore::receive_reset(const Frame& frame) {
 }
 
 void SessionCore::ping_received(const Frame& frame) {
-  const std::string_view payload = text(frame.payload);
+  const std::string_view payload = as_text(frame.payload);
   if (static_cast<Type>(frame.header.type) == Type::kPong) {
     noise(1);
     if (draining_ && deadlines_.is_set(Deadline::kDrain) && payload == kDrainPing) {

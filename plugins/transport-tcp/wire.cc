@@ -94,10 +94,11 @@ void append_headers(plugin::View<plugin::Header> headers, Builder* into) {
   into->number<uint16_t>(0);
   uint16_t count = 0;
   for (const plugin::Header& h : headers) {
-    if (!valid_name(text(h.name)) || !valid_value(text(h.name), text(h.value)) || count == UINT16_MAX)
+    if (!valid_name(as_text(h.name)) || !valid_value(as_text(h.name), as_text(h.value)) ||
+        count == UINT16_MAX)
       continue;
-    into->text16(text(h.name));
-    into->text32(text(h.value));
+    into->text16(as_text(h.name));
+    into->text32(as_text(h.value));
     ++count;
   }
   std::memcpy(into->out().data() + at, &count, sizeof count);
@@ -115,7 +116,7 @@ bool read_headers(Cursor* in, std::vector<plugin::Header>* out, uint64_t* cost, 
       return false;
     }
     *cost += name.size() + value.size() + kHeaderCost;
-    out->push_back({bytes(name), bytes(value)});
+    out->push_back({as_bytes(name), as_bytes(value)});
   }
   if (in->ok()) return true;
   *why = "its headers are longer than the frame";

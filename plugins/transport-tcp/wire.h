@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "quorate/plugin/bytes.h"
 #include "quorate/plugin/crc32c.h"
 #include "quorate/plugin/transport.h"
 
@@ -61,11 +62,6 @@ template <typename T>
 void store(uint8_t* p, T v) {
   std::memcpy(p, &v, sizeof v);
 }
-
-inline std::string_view text(plugin::ByteView v) {
-  return v.empty() ? std::string_view() : std::string_view(v.chars(), v.size);
-}
-inline plugin::ByteView bytes(std::string_view s) { return {s.data(), s.size()}; }
 
 // ---- The hello --------------------
 

@@ -11,7 +11,6 @@
 namespace quorate::backup {
 namespace {
 
-using mvcc::bytes_of;
 using plugin::Code;
 using plugin::Status;
 
@@ -22,13 +21,13 @@ struct Record {
 };
 
 Status parse_record(std::string_view key, std::string_view value, Record* out) {
-  if (!mvcc::parse_record_key(bytes_of(key), &out->revision, &out->tombstone))
+  if (!mvcc::parse_record_key(as_bytes(key), &out->revision, &out->tombstone))
     return {Code::kCorruption, "the database is damaged: bucket 'key' has an entry that is not a revision"};
   // `etcdutl snapshot restore --bump-revision` leaves an empty record at the new revision.
   if (value.empty()) return {};
   const mvcc::KeyValueView& kv = out->kv;
   const bool valid =
-      mvcc::decode(bytes_of(value), &out->kv) && !kv.key.empty() &&
+      mvcc::decode(as_bytes(value), &out->kv) && !kv.key.empty() &&
       value.size() < snapshot::kMaxValueBytes - mvcc::kChecksumSize &&
       (out->tombstone || (kv.mod == out->revision.main && kv.create > 0 && kv.create <= kv.mod &&
                           kv.version > 0 && kv.version <= mvcc::State::kMaxRevision));
@@ -48,10 +47,10 @@ class ChunkStream {
   // Appends the checksum to *record.
   Status put(uint32_t keyspace, std::string_view key, std::string* record) {
     uint8_t checksum[mvcc::kChecksumSize];
-    mvcc::store_checksum(mvcc::record_checksum(bytes_of(key), bytes_of(*record)), checksum);
+    mvcc::store_checksum(mvcc::record_checksum(as_bytes(key), as_bytes(*record)), checksum);
     record->append(reinterpret_cast<const char*>(checksum), sizeof checksum);
     ++totals_.entries[keyspace];
-    snapshot::EntryPart entry{keyspace, bytes_of(key), record->size(), 0, bytes_of(*record)};
+    snapshot::EntryPart entry{keyspace, as_bytes(key), record->size(), 0, as_bytes(*record)};
     const uint64_t whole = snapshot::head_size(entry, false) + record->size();
     if (chunk_ && whole > chunk_->room()) {
       if (Status s = flush(); !s.ok()) return s;
@@ -61,7 +60,7 @@ class ChunkStream {
       return {};
     }
     for (; entry.offset < record->size(); entry.offset += entry.bytes.size) {
-      entry.bytes = bytes_of(std::string_view(*record).substr(entry.offset));
+      entry.bytes = as_bytes(std::string_view(*record).substr(entry.offset));
       entry.bytes.size = std::min(entry.bytes.size, chunk().room() - snapshot::head_size(entry, true));
       snapshot::write_entry(entry, true, &chunk());
       if (Status s = flush(); !s.ok()) return s;

@@ -394,7 +394,7 @@ class Evaluation {
 std::vector<std::string> etcd_log_segments(FileSystem& files, const std::string& directory) {
   struct Sink final : plugin::NameSink {
     void name(plugin::ByteView bytes) noexcept override {
-      const std::string_view text = mvcc::chars_of(bytes);
+      const std::string_view text = as_text(bytes);
       if (text.size() == 37 && text[16] == '-' && text.ends_with(".wal")) names.emplace_back(text);
     }
     std::vector<std::string> names;

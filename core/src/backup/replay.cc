@@ -7,8 +7,6 @@
 namespace quorate::backup {
 namespace {
 
-using mvcc::bytes_of;
-using mvcc::chars_of;
 using plugin::Code;
 using plugin::Status;
 
@@ -31,7 +29,7 @@ Status Replay::scan_base() {
     mvcc::Revision revision;
     bool is_delete = false;
     mvcc::KeyValueView kv;
-    if (!mvcc::parse_record_key(bytes_of(key), &revision, &is_delete) || !mvcc::decode(bytes_of(value), &kv))
+    if (!mvcc::parse_record_key(as_bytes(key), &revision, &is_delete) || !mvcc::decode(as_bytes(value), &kv))
       return Status(Code::kCorruption, "the database is damaged: bucket 'key' has a malformed entry");
     // `etcdutl snapshot restore --bump-revision` leaves a record without a key, which counts in etcd's hash.
     if (kv.key.empty()) return obsolete_at_.push_back(kNever), Status();
@@ -138,7 +136,7 @@ Status Replay::write(const ChangeBatch& batch) {
           event.version, event.lease};
       bytes.resize(mvcc::encoded_size(kv));
       mvcc::encode(kv, reinterpret_cast<uint8_t*>(bytes.data()));
-      if (Status s = write_record(chars_of(mvcc::RecordKey(at, event.is_delete).view()), bytes); !s.ok())
+      if (Status s = write_record(as_text(mvcc::RecordKey(at, event.is_delete).view()), bytes); !s.ok())
         return s;
       ++at.sub;
     }

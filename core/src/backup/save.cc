@@ -41,7 +41,7 @@ Status Saver::read() {
   pass_->resume.clear();
   plugin::ScanOptions options;
   options.keyspace = pass_->keyspace;
-  options.begin = mvcc::bytes_of(begin);
+  options.begin = as_bytes(begin);
   options.fill_cache = 0;
   Status status = view_->scan(options, this);
   if (!status_.ok()) return status_;
@@ -85,7 +85,7 @@ void Saver::pad() {
 uint32_t Saver::entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView value) noexcept {
   if (step_bytes_ >= kStepBytes) {
     paused_ = true;
-    pass_->resume = mvcc::chars_of(key);
+    pass_->resume = as_text(key);
     return 0;
   }
   step_bytes_ += key.size + value.size;
@@ -94,21 +94,21 @@ uint32_t Saver::entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView
 }
 
 Status Saver::take(plugin::ByteView key, plugin::ByteView stored) {
-  const std::string_view name = mvcc::chars_of(key);
+  const std::string_view name = as_text(key);
   plugin::ByteView record;
   if (pass_->keyspace == mvcc::kMetaKeyspace) {
     if (!name.starts_with(mvcc::kNodeMetaPrefix)) return {};
     if (!mvcc::open_record(key, stored, &record))
       return {Code::kCorruption, "the state record '" + std::string(name.substr(1)) + "' fails its checksum"};
     pass_->found.meta += mvcc::tally_of_meta(key, stored);
-    return pass_->state.add(name.substr(1), mvcc::chars_of(record));
+    return pass_->state.add(name.substr(1), as_text(record));
   }
   mvcc::Revision revision;
   bool tombstone = false;
   if (!mvcc::parse_record_key(key, &revision, &tombstone) || !mvcc::open_record(key, stored, &record))
     return {Code::kCorruption, "the record of " + mvcc::describe(revision) + " fails its checksum"};
   pass_->found.records += mvcc::tally_of(revision, tombstone);
-  pass_->writer.put(name, mvcc::chars_of(record));  // the store's records are etcd's, byte for byte
+  pass_->writer.put(name, as_text(record));  // the store's records are etcd's, byte for byte
   return {};
 }
 

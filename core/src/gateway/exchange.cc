@@ -19,12 +19,12 @@ Exchange::Exchange(const Request& request, plugin::HttpWriter* writer, const Han
       method_(request.method),
       path_(request.path),
       query_(request.query),
-      authority_(text(request.head.authority)),
+      authority_(as_text(request.head.authority)),
       allow_origin_(request.allow_origin),
       needs_token_(request.needs_token) {
   headers_.reserve(request.head.headers.size);
   for (const plugin::Header& header : request.head.headers)
-    headers_.emplace_back(text(header.name), text(header.value));
+    headers_.emplace_back(as_text(header.name), as_text(header.value));
 }
 
 // False: the connection is over its budget, and the request is refused.

@@ -62,12 +62,12 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
 
   // ---- The request --------------------
   uint64_t find_message_end(plugin::ByteView data) noexcept override {
-    return has_object_stream() ? splitter_.find_end(text(data)) : 0;
+    return has_object_stream() ? splitter_.find_end(as_text(data)) : 0;
   }
   void on_headers(View<plugin::Header>) noexcept override {}
   void on_message(Buffer message) noexcept override {
     if (!is_open()) return;
-    const std::string_view json = skip_blank(text(message.view()));
+    const std::string_view json = skip_blank(as_text(message.view()));
     if (json.empty() || (has_request_ && !is_bidi())) return http_->request(1);
     std::optional<Buffer> request = decode(json);
     if (!request) return;
@@ -111,7 +111,7 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
     add_queued(message);
   }
   void finish(uint32_t code, plugin::ByteView why, View<plugin::Header>) noexcept override {
-    end_response(static_cast<GrpcCode>(code), text(why), is_stream());
+    end_response(static_cast<GrpcCode>(code), as_text(why), is_stream());
   }
 
  private:
@@ -157,7 +157,7 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
     json += envelope().prefix;
     JsonTranscoder transcoder(*method_->response, size, &json);
     for (const Buffer& piece : message)
-      if (!transcoder.feed(text(piece.view()), &json)) return abort();
+      if (!transcoder.feed(as_text(piece.view()), &json)) return abort();
     if (!transcoder.is_done()) return abort();
     json += envelope().suffix;
     start_response(json.size());
@@ -223,7 +223,7 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
     plugin::End end;
     end.cause = plugin::EndCause::kProtocolError;
     end.code = static_cast<uint32_t>(code);
-    end.text = bytes(why);
+    end.text = as_bytes(why);
     std::exchange(server_, nullptr)->on_end(end);
     return std::nullopt;
   }
@@ -298,14 +298,14 @@ std::string_view token_of(const Request& request) {
 std::string read_metadata(const Request& request, wire::Arena& arena, std::vector<plugin::Header>* out) {
   constexpr std::string_view kPrefix = "grpc-metadata-";
   if (const std::string_view token = token_of(request); !token.empty())
-    out->push_back({bytes("authorization"), bytes(token)});
+    out->push_back({as_bytes("authorization"), as_bytes(token)});
   for (const plugin::Header& header : request.head.headers) {
-    const std::string_view name = text(header.name);
+    const std::string_view name = as_text(header.name);
     if (!name.starts_with(kPrefix)) continue;
-    std::string_view value = text(header.value);
-    if (name.ends_with("-bin") && !wire::decode_base64(text(header.value), arena, &value))
+    std::string_view value = as_text(header.value);
+    if (name.ends_with("-bin") && !wire::decode_base64(as_text(header.value), arena, &value))
       return std::string("invalid binary header ").append(name).append(": illegal base64 data");
-    out->push_back({bytes(name.substr(kPrefix.size())), bytes(value)});
+    out->push_back({as_bytes(name.substr(kPrefix.size())), as_bytes(value)});
   }
   return {};
 }
@@ -338,7 +338,7 @@ plugin::HttpReader* serve(plugin::CallHandler* calls, const std::function<bool()
   std::vector<plugin::Header> metadata;
   if (const std::string error = read_metadata(request, arena, &metadata); !error.empty())
     return call->refuse(GrpcCode::kInvalidArgument, error);
-  info.method = bytes(method->path);
+  info.method = as_bytes(method->path);
   info.authority = request.head.authority;
   info.metadata = {metadata.data(), metadata.size()};
   info.connection = connection;
@@ -350,7 +350,7 @@ plugin::HttpReader* serve(plugin::CallHandler* calls, const std::function<bool()
 }  // namespace
 
 bool has_object_stream(const plugin::HttpRequest& head) {
-  const std::string_view target = text(head.target);
+  const std::string_view target = as_text(head.target);
   std::string path;
   if (!percent_decode(target.substr(0, target.find('?')), false, &path)) return false;
   const api::Method* method = find_route(path);

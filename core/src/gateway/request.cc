@@ -7,7 +7,7 @@ namespace quorate::gateway {
 
 std::string_view Request::header(std::string_view name) const {
   for (const plugin::Header& header : head.headers)
-    if (text(header.name) == name) return text(header.value);
+    if (as_text(header.name) == name) return as_text(header.value);
   return {};
 }
 
@@ -15,7 +15,7 @@ void send_head(plugin::HttpWriter* writer, std::string_view allow_origin, uint32
                std::span<const Field> fields, uint64_t body_size) {
   boost::container::small_vector<plugin::Header, 8> headers;
   const auto add = [&](std::string_view name, std::string_view value) {
-    headers.push_back({bytes(name), bytes(value)});
+    headers.push_back({as_bytes(name), as_bytes(value)});
   };
   if (!allow_origin.empty()) {
     add("access-control-allow-headers", "accept, content-type, authorization");
@@ -30,7 +30,7 @@ void send_head(plugin::HttpWriter* writer, std::string_view allow_origin, uint32
 }
 
 void send_body(plugin::HttpWriter* writer, std::string_view body) {
-  const plugin::Buffer copy = plugin::Buffer::copy_of(bytes(body));
+  const plugin::Buffer copy = plugin::Buffer::copy_of(as_bytes(body));
   writer->write({&copy, 1});
 }
 

@@ -7,12 +7,10 @@
 #include <utility>
 #include <vector>
 
+#include "quorate/plugin/bytes.h"
 #include "quorate/plugin/http.h"
 
 namespace quorate::gateway {
-
-inline std::string_view text(plugin::ByteView v) { return {v.chars(), v.size}; }
-inline plugin::ByteView bytes(std::string_view s) { return {s.data(), s.size()}; }
 
 inline constexpr std::string_view kJson = "application/json";
 inline constexpr std::string_view kPlainText = "text/plain; charset=utf-8";

@@ -72,8 +72,8 @@ void Router::add_raw(plugin::ListenerRole role, std::string path, RawHandler han
 
 void Router::on_request(const plugin::HttpRequest& head, plugin::HttpWriter* writer,
                         plugin::HttpReader** out) noexcept {
-  const std::string_view target = text(head.target);
-  Request request{head, text(head.method), target.substr(0, target.find('?'))};
+  const std::string_view target = as_text(head.target);
+  Request request{head, as_text(head.method), target.substr(0, target.find('?'))};
   request.query = target.substr(std::min(request.path.size() + 1, target.size()));
   const plugin::ListenerRole role = head.connection->info().role;
   if (role == plugin::ListenerRole::kClient && !admit(&request, writer)) return;
@@ -91,8 +91,8 @@ void Router::on_request(const plugin::HttpRequest& head, plugin::HttpWriter* wri
 // A site that lets its name resolve to 127.0.0.1 has the same origin as this member.
 bool Router::may_be_rebound(const Request& request) const {
   const plugin::ConnectionInfo& connection = request.head.connection->info();
-  const std::string_view host = host_name(text(request.head.authority));
-  return connection.secure == 0 && is_loopback_address(text(connection.local_address)) &&
+  const std::string_view host = host_name(as_text(request.head.authority));
+  return connection.secure == 0 && is_loopback_address(as_text(connection.local_address)) &&
          !is_address_or_localhost(host) && !allows(access_.host_whitelist, host) &&
          !contains(access_.advertised_hosts, host);
 }
@@ -100,7 +100,7 @@ bool Router::may_be_rebound(const Request& request) const {
 // False: a response has been sent.
 bool Router::admit(Request* request, plugin::HttpWriter* writer) const {
   const plugin::ConnectionInfo& connection = request->head.connection->info();
-  const std::string_view authority = text(request->head.authority);
+  const std::string_view authority = as_text(request->head.authority);
   if (connection.secure == 0 && !access_.host_whitelist.empty() &&
       !allows(access_.host_whitelist, host_name(authority))) {
     send_text(writer, {}, 421, unknown_host(host_name(authority)));

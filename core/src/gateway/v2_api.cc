@@ -200,7 +200,7 @@ class V2Api {
     if (response.ok()) fields.insert(fields.end(), {{"x-raft-index", raft_index}, {"x-raft-term", term}});
     if (is_watch && response.ok()) return exchange.begin(response.status, kJson, std::move(fields));
     if (response.body.size() < LargeBodies::kMinBytes)
-      return exchange.respond(response.status, kJson, text(response.body.view()), std::move(fields));
+      return exchange.respond(response.status, kJson, as_text(response.body.view()), std::move(fields));
     exchange.begin(response.status, kJson, std::move(fields));
     large_bodies_.send(exchange, response.body);
   }
@@ -301,7 +301,7 @@ class V2Api {
            if (error == api::rpc_error(Error::kNotLeader))
              return respond_message(e, 403, "not current leader");
            if (!error.ok()) return respond_error(e, error);
-           e.respond(200, kJson, text(decode(message).body.view()));
+           e.respond(200, kJson, as_text(decode(message).body.view()));
          });
   }
 
@@ -348,7 +348,7 @@ class V2Api {
            if (!error.ok()) return respond_error(e, error);
            wire::Arena arena;
            Response response;
-           if (wire::decode(&response, text(message.view()), arena) != wire::DecodeError::kNone)
+           if (wire::decode(&response, as_text(message.view()), arena) != wire::DecodeError::kNone)
              return respond_message(e, 500, "the leader's response is malformed");
            done(e, response);
          });

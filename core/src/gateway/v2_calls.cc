@@ -63,7 +63,7 @@ class V2Calls::Call final : public plugin::Counted<plugin::ServerWriter> {
   void write(View<Buffer> pieces) noexcept override {
     wire::Writer joined;
     if (pieces.size != 1)
-      for (const Buffer& piece : pieces) joined.append(text(piece.view()));
+      for (const Buffer& piece : pieces) joined.append(as_text(piece.view()));
     const Buffer message = pieces.size == 1 ? *pieces.begin() : joined.take();
     if (is_logging_in_) return read_token(message);
     has_message_ = true;
@@ -72,7 +72,7 @@ class V2Calls::Call final : public plugin::Counted<plugin::ServerWriter> {
   void finish(uint32_t code, plugin::ByteView why, View<plugin::Header>) noexcept override {
     const auto self = Ref<Call>::share(this);
     release_server();
-    const api::RpcError error{static_cast<GrpcCode>(code), std::string(text(why))};
+    const api::RpcError error{static_cast<GrpcCode>(code), std::string(as_text(why))};
     if (std::exchange(is_logging_in_, false)) return on_login(error);
     // A second login helps if roles have changed between the first and its use.
     if (!has_password_ || has_message_ || logins_ == 2 || !asks_for_login(error)) return end(error);
@@ -95,7 +95,7 @@ class V2Calls::Call final : public plugin::Counted<plugin::ServerWriter> {
     if (!wire::decode_base64(value, arena, &pair)) pair = {};
     user_ = pair.substr(0, pair.find(':'));
     password_ = pair.substr(std::min(user_.size() + 1, pair.size()));
-    const std::string_view address = text(exchange_->connection()->info().remote_address);
+    const std::string_view address = as_text(exchange_->connection()->info().remote_address);
     login_key_ = owner_.digest(address.substr(0, address.rfind(':')), user_);
     const auto known = owner_.logins_.find(login_key_);
     if (known == owner_.logins_.end()) return;
@@ -118,7 +118,7 @@ class V2Calls::Call final : public plugin::Counted<plugin::ServerWriter> {
   void read_token(const Buffer& message) {
     wire::Arena arena;
     api::AuthenticateResponse response;
-    if (wire::decode(&response, text(message.view()), arena) == wire::DecodeError::kNone)
+    if (wire::decode(&response, as_text(message.view()), arena) == wire::DecodeError::kNone)
       token_ = response.token;
   }
 
@@ -151,10 +151,10 @@ class V2Calls::Call final : public plugin::Counted<plugin::ServerWriter> {
   }
 
   void call(api::MethodId method, const Buffer& request) {
-    const plugin::Header token{bytes("token"), bytes(token_)};
+    const plugin::Header token{as_bytes("token"), as_bytes(token_)};
     plugin::CallInfo info;
-    info.method = bytes(api::method(method).path);
-    info.authority = bytes(exchange_->authority());
+    info.method = as_bytes(api::method(method).path);
+    info.authority = as_bytes(exchange_->authority());
     info.metadata = {&token, token_.empty() ? 0u : 1u};
     info.connection = exchange_->connection();
     Ref<plugin::StreamReader> server;

@@ -140,7 +140,7 @@ std::optional<KeyVersion> ApplyImpl::put(std::string_view key, std::string_view 
     record = write({key, value, v.create_main, v.mod.main, v.version, lease}, &v);
     return v;
   });
-  chain(kPut, chars_of(record));
+  chain(kPut, as_text(record));
   store_.cache_sweep.on_written(record.size);
   ++store_.writer.metrics().puts;
   store_.writer.metrics().put_bytes += key.size() + value.size();
@@ -186,7 +186,7 @@ void ApplyImpl::bury(KeyEntry* entry) {
   v.mod = next_revision();
   v.tombstone = true;
   plugin::ByteView record = write({entry->key(), {}, 0, 0, 0, 0}, &v);
-  chain(kDelete, chars_of(record));
+  chain(kDelete, as_text(record));
   ++store_.writer.metrics().deletes;
   store_.index.bury(entry, v);
   store_.compaction.superseded(entry, v.mod.main);
@@ -221,7 +221,7 @@ void ApplyImpl::write_meta(std::string_view key, std::string_view value) {
     return;
   }
   meta_value_.assign(value).resize(value.size() + kChecksumSize);
-  uint32_t checksum = record_checksum(bytes_of(meta_key_), bytes_of(value));
+  uint32_t checksum = record_checksum(as_bytes(meta_key_), as_bytes(value));
   store_checksum(checksum, reinterpret_cast<uint8_t*>(meta_value_.data()) + value.size());
   store_.writer.batch().put_meta(meta_key_, meta_value_);
 }

@@ -78,7 +78,7 @@ plugin::Status EngineSession::close() {
 
 plugin::Status EngineSession::open_engine(plugin::Ref<plugin::Store>* store, bool read_only) {
   std::vector<plugin::Option> options;
-  for (const auto& [name, value] : location_.options) options.push_back({bytes_of(name), bytes_of(value)});
+  for (const auto& [name, value] : location_.options) options.push_back({as_bytes(name), as_bytes(value)});
   plugin::OpenInfo info;
   info.directory = location_.directory.c_str();
   info.keyspaces = kKeyspaces;

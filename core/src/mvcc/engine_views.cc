@@ -37,10 +37,10 @@ plugin::Status read_state(plugin::Store* store, State* state, bool* fresh) {
 
 plugin::Status read_state(plugin::ReadView* view, State* state, bool* fresh) {
   StateSink sink;
-  plugin::Status status = view->get(kMetaKeyspace, bytes_of(kStateKey), &sink);
+  plugin::Status status = view->get(kMetaKeyspace, as_bytes(kStateKey), &sink);
   if (status.ok()) {
     *fresh = false;
-    return State::decode(bytes_of(sink.bytes), state);
+    return State::decode(as_bytes(sink.bytes), state);
   }
   if (status.code() != plugin::Code::kNotFound) return status;
   *state = State();

@@ -28,7 +28,7 @@ class ViewUpToRevision final : public plugin::Counted<plugin::ReadView> {
   plugin::Status scan(const plugin::ScanOptions& options, plugin::ReadSink* sink) noexcept override {
     plugin::ScanOptions bounded = options;
     if (options.keyspace == kRecordsKeyspace &&
-        (options.end.empty() || chars_of(options.end) > chars_of(end_.view())))
+        (options.end.empty() || as_text(options.end) > as_text(end_.view())))
       bounded.end = end_.view();
     return view_->scan(bounded, sink);
   }
@@ -47,14 +47,14 @@ class KeysToRemove final : public plugin::ReadSink {
     if (plugin::Status s = open_view(store, &view); !s.ok()) return s;
     plugin::ScanOptions options;
     options.keyspace = kRecordsKeyspace;
-    options.begin = bytes_of(begin);
+    options.begin = as_bytes(begin);
     options.end = end.view();
     options.fill_cache = 0;
     return view->scan(options, this);
   }
   uint32_t entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView) noexcept override {
     constexpr size_t kPerBatch = 16384;
-    keys.emplace_back(chars_of(key));
+    keys.emplace_back(as_text(key));
     return keys.size() < kPerBatch ? 1 : 0;
   }
 
@@ -75,7 +75,7 @@ plugin::Status remove_partial_entry(const Runtime& runtime, plugin::Store* store
       "removing the records of a large entry that was not applied to its end";
   log_info(runtime.log, kMessage, {{"revision", state.revision + 1}});
   telemetry::Progress progress(runtime, kMessage, "records");
-  std::string begin(chars_of(RecordKey({state.revision + 1, 0}, false).view()));
+  std::string begin(as_text(RecordKey({state.revision + 1, 0}, false).view()));
   const RecordKey end({state.revision + 2, 0}, false);
   for (uint64_t removed = 0;;) {
     KeysToRemove found;
@@ -84,7 +84,7 @@ plugin::Status remove_partial_entry(const Runtime& runtime, plugin::Store* store
     std::vector<plugin::WriteOp> removals;
     removals.reserve(found.keys.size());
     for (const std::string& key : found.keys)
-      removals.push_back({plugin::WriteKind::kDelete, kRecordsKeyspace, bytes_of(key), {}});
+      removals.push_back({plugin::WriteKind::kDelete, kRecordsKeyspace, as_bytes(key), {}});
     const plugin::View<plugin::WriteOp> batch{removals.data(), removals.size()};
     plugin::Status status = state.index_records == IndexRecords::kNone
                                 ? store->write(batch, ++mark)
@@ -95,7 +95,7 @@ plugin::Status remove_partial_entry(const Runtime& runtime, plugin::Store* store
   }
   state.has_partial_entry = false;
   const std::string bytes = state.encode();
-  const plugin::WriteOp put{plugin::WriteKind::kPut, kMetaKeyspace, bytes_of(kStateKey), bytes_of(bytes)};
+  const plugin::WriteOp put{plugin::WriteKind::kPut, kMetaKeyspace, as_bytes(kStateKey), as_bytes(bytes)};
   const plugin::Status status = store->write({&put, 1}, ++mark);
   return status.ok() ? store->sync(mark) : status;
 }

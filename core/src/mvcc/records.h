@@ -21,6 +21,7 @@
 #include "mvcc/contents.h"
 #include "mvcc/types.h"
 #include "quorate/plugin/base.h"
+#include "quorate/plugin/bytes.h"
 
 namespace quorate::mvcc {
 
@@ -32,9 +33,6 @@ inline constexpr size_t kTombstoneKeySize = 18;
 inline constexpr size_t kChecksumSize = 4;
 inline constexpr std::string_view kStateKey{"\0state", 6};
 inline constexpr char kNodeMetaPrefix = 1;
-
-inline std::string_view chars_of(plugin::ByteView v) { return {v.chars(), v.size}; }
-inline plugin::ByteView bytes_of(std::string_view v) { return {v.data(), v.size()}; }
 
 // The engine's key of a record.
 class RecordKey {

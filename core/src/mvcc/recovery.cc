@@ -291,7 +291,7 @@ void RecoveryRun::read(plugin::ReadView* view) {
   std::string begin = begin_.key;
   // An engine that is open for reading only still has the records of a partial entry.
   const int64_t to = to_ == 0 && state_.has_partial_entry ? state_.revision + 1 : to_;
-  std::string end(to == 0 ? std::string_view() : chars_of(RecordKey({to, 0}, false).view()));
+  std::string end(to == 0 ? std::string_view() : as_text(RecordKey({to, 0}, false).view()));
   if (reads_index_records()) {
     begin.insert(0, kIndexPrefix);
     end.insert(0, to == 0 ? kIndexEnd : kIndexPrefix);
@@ -301,22 +301,22 @@ void RecoveryRun::read(plugin::ReadView* view) {
   // A run of index records is smaller than what would be read ahead.
   options.read_ahead = reads_index_records() ? 0 : kReadAhead;
   options.fill_cache = 0;
-  options.begin = bytes_of(begin);
-  options.end = bytes_of(end);
+  options.begin = as_bytes(begin);
+  options.end = as_bytes(end);
   plugin::Status scanned = view->scan(options, this);
   if (status.ok()) status = scanned;
   if (status.ok()) sort();
 }
 
 RecoveryRun::Begin RecoveryRun::next() const {
-  if (!is_full()) return {std::string(chars_of(RecordKey({to_, 0}, false).view())), to_, {INT64_MIN, 0}};
+  if (!is_full()) return {std::string(as_text(RecordKey({to_, 0}, false).view())), to_, {INT64_MIN, 0}};
   const KeyVersion& last = versions.back();
-  std::string behind(chars_of(RecordKey(last.mod, last.tombstone).view()));
+  std::string behind(as_text(RecordKey(last.mod, last.tombstone).view()));
   return {behind + '\0', last.mod.main, last.mod};
 }
 
 uint32_t RecoveryRun::entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView value) noexcept {
-  status = take(reads_index_records() ? bytes_of(chars_of(key).substr(kIndexPrefix.size())) : key, value);
+  status = take(reads_index_records() ? as_bytes(as_text(key).substr(kIndexPrefix.size())) : key, value);
   return status.ok() && !is_full() ? 1 : 0;
 }
 
@@ -437,13 +437,13 @@ plugin::Status Recovery::scan_meta(plugin::ReadView* view, Recovered* out) {
     MetaSink(Ledger* ledger, Recovered* out) : ledger_(ledger), out_(out) {}
     uint32_t entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView value) noexcept override {
       plugin::ByteView record;
-      std::string_view name = chars_of(key).substr(1);
+      std::string_view name = as_text(key).substr(1);
       if (!open_record(key, value, &record)) {
         status = corrupt("the meta record '" + std::string(name) + "' fails its checksum");
         return 0;
       }
       ledger_->load_meta(key, value);
-      out_->meta.emplace_back(name, chars_of(record));
+      out_->meta.emplace_back(name, as_text(record));
       return 1;
     }
     plugin::Status status;

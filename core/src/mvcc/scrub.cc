@@ -18,7 +18,7 @@ constexpr char kMetaEnd = kNodeMetaPrefix + 1;
 class IndexSum final : public plugin::ReadSink {
  public:
   uint32_t entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView value) noexcept override {
-    add(bytes_of(chars_of(key).substr(kIndexPrefix.size())), value);
+    add(as_bytes(as_text(key).substr(kIndexPrefix.size())), value);
     return 1;
   }
   void add(plugin::ByteView record_key, plugin::ByteView stored) {
@@ -59,8 +59,8 @@ class Scrub::Part final : public plugin::ReadSink {
     const std::string begin = next_key_, end = end_of_step();
     plugin::ScanOptions options;
     options.keyspace = is_meta_ ? kMetaKeyspace : kRecordsKeyspace;
-    options.begin = bytes_of(begin);
-    options.end = bytes_of(end);
+    options.begin = as_bytes(begin);
+    options.end = as_bytes(end);
     options.read_ahead = kStepCost;
     options.fill_cache = 0;
     expected_index_ = {};
@@ -119,21 +119,19 @@ class Scrub::Part final : public plugin::ReadSink {
     const std::string begin = std::string(kIndexPrefix) + from, end = std::string(kIndexPrefix) + to;
     plugin::ScanOptions options;
     options.keyspace = kMetaKeyspace;
-    options.begin = bytes_of(begin);
-    options.end = bytes_of(end);
+    options.begin = as_bytes(begin);
+    options.end = as_bytes(end);
     options.fill_cache = 0;
     IndexSum found_index;
     status = view_->scan(options, &found_index);
     if (status.ok() && found_index.sum != expected_index_.sum)
       index_damage = "revisions " + std::to_string(main_of(from)) + " to " + std::to_string(main_of(to));
   }
-  static std::string key_of(int64_t main) {
-    return std::string(chars_of(RecordKey({main, 0}, false).view()));
-  }
+  static std::string key_of(int64_t main) { return std::string(as_text(RecordKey({main, 0}, false).view())); }
   static int64_t main_of(const std::string& key) {
     Revision revision;
     bool tombstone = false;
-    return parse_record_key(bytes_of(key), &revision, &tombstone) ? revision.main : 0;
+    return parse_record_key(as_bytes(key), &revision, &tombstone) ? revision.main : 0;
   }
   std::string end_of_step() const {
     if (is_meta_ || stride >= end() - main_of(next_key_)) return end_key_;
@@ -166,14 +164,14 @@ class Scrub::Part final : public plugin::ReadSink {
       }
       index_record_.clear();
       if (compares_index_ && append_index_record(key, record, &index_record_))
-        expected_index_.add(key, bytes_of(index_record_));
+        expected_index_.add(key, as_bytes(index_record_));
     }
     return damage.empty() ? 1 : 0;
   }
   uint32_t take_meta(plugin::ByteView key, plugin::ByteView value) {
     plugin::ByteView record;
     if (!open_record(key, value, &record))
-      damage = "the meta record '" + std::string(chars_of(key).substr(1)) + "' fails its checksum";
+      damage = "the meta record '" + std::string(as_text(key).substr(1)) + "' fails its checksum";
     else
       found[0] += tally_of_meta(key, value);
     return damage.empty() ? 1 : 0;

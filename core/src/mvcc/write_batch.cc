@@ -88,13 +88,13 @@ void WriteBatch::remove_record(const RecordKey& key) {
 }
 
 void WriteBatch::put_meta(std::string_view engine_key, std::string_view value) {
-  plugin::ByteView key = copy(bytes_of(engine_key));
-  operations_.push_back({plugin::WriteKind::kPut, kMetaKeyspace, key, copy(bytes_of(value))});
+  plugin::ByteView key = copy(as_bytes(engine_key));
+  operations_.push_back({plugin::WriteKind::kPut, kMetaKeyspace, key, copy(as_bytes(value))});
   bytes_ += sizeof(plugin::WriteOp);
 }
 
 void WriteBatch::remove_meta(std::string_view engine_key) {
-  operations_.push_back({plugin::WriteKind::kDelete, kMetaKeyspace, copy(bytes_of(engine_key)), {}});
+  operations_.push_back({plugin::WriteKind::kDelete, kMetaKeyspace, copy(as_bytes(engine_key)), {}});
   bytes_ += sizeof(plugin::WriteOp);
 }
 

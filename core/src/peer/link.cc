@@ -7,6 +7,7 @@
 #include "base/buggify.h"
 #include "peer/methods.h"
 #include "peer/sealed.h"
+#include "quorate/plugin/bytes.h"
 
 namespace quorate::peer {
 namespace {
@@ -31,8 +32,6 @@ constexpr uint64_t kCheckTime = 8000 * kMillisecond;
 // So long no byte of entries may leave, and a second more for so many that may still be on their way.
 constexpr uint64_t kFlowPatience = 3000 * kMillisecond;
 constexpr uint64_t kSlowestWay = 64 << 10;
-
-plugin::ByteView view(std::string_view s) { return {s.data(), s.size()}; }
 
 }  // namespace
 
@@ -146,9 +145,9 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
               Ref<plugin::ClientWriter>* out) {
     if (!session_) return Status(Code::kRetryable, "there is no connection");
     plugin::CallInfo info;
-    info.method = view(method);
+    info.method = as_bytes(method);
     info.deadline_ns = deadline_ns;
-    const plugin::Header sender{view(kSenderHeader), view(sender_)};
+    const plugin::Header sender{as_bytes(kSenderHeader), as_bytes(sender_)};
     if (!sender_.empty()) info.metadata = {&sender, 1};
     return session_->open_call(info, reader, out->out());
   }
@@ -197,7 +196,7 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
     hello.handshake = 1 + link_->random(UINT64_MAX);
     sender_ = sender_name(hello);
     const std::string bytes = encode(hello);
-    const Sealed message = seal_question(kHelloMethod, plugin::Buffer::copy_of(view(bytes)));
+    const Sealed message = seal_question(kHelloMethod, plugin::Buffer::copy_of(as_bytes(bytes)));
     hello_->write({message.data(), message.size()});
   }
 

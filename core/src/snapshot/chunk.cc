@@ -99,8 +99,8 @@ plugin::Buffer write_head(uint64_t stream, const Head& head) {
   QUORATE_ASSERT(head.members.size() <= kMaxMembersBytes, "more members than the log's Base can name");
   const std::string state = head.state.encode();
   ChunkWriter out(ChunkKind::kHead, stream, 0, kHeaderBytes + state.size() + head.members.size());
-  out.append(mvcc::bytes_of(state));
-  out.append(mvcc::bytes_of(head.members));
+  out.append(as_bytes(state));
+  out.append(as_bytes(head.members));
   return out.finish();
 }
 

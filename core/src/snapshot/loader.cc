@@ -62,7 +62,7 @@ Status Loader::add_entries(ByteView body) {
 }
 
 Status Loader::check_order(const EntryPart& entry) {
-  const std::string_view key = mvcc::chars_of(entry.key);
+  const std::string_view key = as_text(entry.key);
   if (part_of_ != 0) {
     const bool goes_on = entry.keyspace == keyspace_ && key == key_ && entry.value_size == part_of_ &&
                          entry.offset == part_.size();
@@ -88,7 +88,7 @@ Status Loader::collect(const EntryPart& entry, Batch* batch) {
     if (!batch->value.empty()) return damaged("has a value that is split needlessly");
     batch->value = std::exchange(part_, {});
     part_of_ = 0;
-    value = mvcc::bytes_of(batch->value);
+    value = as_bytes(batch->value);
   }
   ByteView record;
   if (!mvcc::open_record(entry.key, value, &record))
@@ -114,8 +114,8 @@ Status Loader::finish(ByteView body) {
   state.batch = mark_ + 1;
   state.index_records = index_records_ ? mvcc::IndexRecords::kComplete : mvcc::IndexRecords::kNone;
   const std::string bytes = state.encode();
-  Status status = write({{plugin::WriteKind::kPut, mvcc::kMetaKeyspace, mvcc::bytes_of(mvcc::kStateKey),
-                          mvcc::bytes_of(bytes)}});
+  Status status =
+      write({{plugin::WriteKind::kPut, mvcc::kMetaKeyspace, as_bytes(mvcc::kStateKey), as_bytes(bytes)}});
   if (status.ok() && store_ != nullptr) status = store_->sync(mark_);
   is_complete_ = status.ok();
   return status;

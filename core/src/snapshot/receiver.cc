@@ -74,7 +74,7 @@ Status Receiver::open(const Target& target, std::unique_ptr<Receiver>* out) {
 Status Receiver::open_engine(const Target& target) {
   std::vector<plugin::Option> options;
   for (const auto& [name, value] : target.engine_options)
-    options.push_back({mvcc::bytes_of(name), mvcc::bytes_of(value)});
+    options.push_back({as_bytes(name), as_bytes(value)});
   plugin::OpenInfo info;
   info.directory = directory_.c_str();
   info.keyspaces = mvcc::kKeyspaces;

@@ -29,8 +29,8 @@ class Source::Sink final : public plugin::ReadSink {
 
   uint32_t entry(uint64_t, uint32_t, ByteView key, ByteView value) noexcept override {
     // The state is the head's, and the receiver's engine gets one of its own.
-    if (place_.keyspace == mvcc::kMetaKeyspace && mvcc::chars_of(key) == mvcc::kStateKey) return 1;
-    if (mvcc::chars_of(key) != place_.key) place_.offset = 0;
+    if (place_.keyspace == mvcc::kMetaKeyspace && as_text(key) == mvcc::kStateKey) return 1;
+    if (as_text(key) != place_.key) place_.offset = 0;
     const uint64_t offset = place_.offset;
     if (offset > value.size) {
       status = Status(Code::kCorruption, "the engine's view has changed");
@@ -55,7 +55,7 @@ class Source::Sink final : public plugin::ReadSink {
         place_.key.assign(key.chars(), key.size);
         place_.offset = offset + entry.bytes.size;
         if (!split_ || !split_->is_at(place_))
-          split_ = SplitValue{place_.keyspace, place_.key, std::string(mvcc::chars_of(value))};
+          split_ = SplitValue{place_.keyspace, place_.key, std::string(as_text(value))};
         return stop();
       }
     }
@@ -124,7 +124,7 @@ Status Source::cut(uint64_t number, Place place, plugin::Buffer* out, Place* nex
   ChunkWriter chunk(ChunkKind::kEntries, stream_, number, chunk_bytes_);
   Sink sink(&chunk, &place, &split_);
   if (split_ && split_->is_at(place)) {
-    sink.entry(0, 1, mvcc::bytes_of(split_->key), mvcc::bytes_of(split_->value));
+    sink.entry(0, 1, as_bytes(split_->key), as_bytes(split_->value));
     if (!sink.status.ok()) return sink.status;
     if (!sink.full) {
       split_.reset();
@@ -135,7 +135,7 @@ Status Source::cut(uint64_t number, Place place, plugin::Buffer* out, Place* nex
     const std::string begin = place.key;  // the sink moves the place on
     plugin::ScanOptions options;
     options.keyspace = place.keyspace;
-    options.begin = mvcc::bytes_of(begin);
+    options.begin = as_bytes(begin);
     // No reading ahead: each chunk is a scan of its own, and an engine reads ahead in every file that it
     // merges.
     options.fill_cache = 0;

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "mvcc/store.h"
+#include "quorate/plugin/bytes.h"
 
 namespace quorate::watch {
 
@@ -21,8 +22,6 @@ struct EncodedEvent {
   plugin::Buffer with_previous;  // empty until a watcher asked for it, and where it equals `plain`
 };
 using EventRef = std::shared_ptr<EncodedEvent>;
-
-inline std::string_view text_of(plugin::ByteView bytes) { return {bytes.chars(), bytes.size}; }
 
 // WatchResponse.events (11) around an Event of type (1), kv (2) and prev_kv (3; absent if empty).
 plugin::Buffer encode_event(bool is_delete, std::string_view kv, std::string_view previous);

@@ -11,7 +11,7 @@ EventRef encode(const mvcc::Event& event) {
   auto encoded = std::make_shared<EncodedEvent>();
   encoded->revision = event.revision.main;
   encoded->is_delete = event.is_delete;
-  encoded->plain = encode_event(event.is_delete, text_of(event.record.view()), {});
+  encoded->plain = encode_event(event.is_delete, as_text(event.record.view()), {});
   return encoded;
 }
 
@@ -71,7 +71,7 @@ void Hub::publish(std::span<const mvcc::Event> events) {
       mvcc::Record record;
       is_cold = is_cold || !store.hot(*event.previous, &record);
       if (is_cold) return false;
-      e.with_previous = encode_event(event.is_delete, text_of(event.record.view()), text_of(record));
+      e.with_previous = encode_event(event.is_delete, as_text(event.record.view()), as_text(record));
       return true;
     };
     index_.match(event.key, [&](Watcher& w) {

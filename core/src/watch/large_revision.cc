@@ -123,8 +123,8 @@ void LargeRevision::encode(const mvcc::Store::History& history, std::span<const 
   for (const mvcc::Event& event : history.events) {
     const mvcc::Record before = event.previous ? previous[next_previous++] : mvcc::Record();
     const plugin::Buffer encoded =
-        encode_event(event.is_delete, text_of(event.record.view()), text_of(before));
-    body.append(text_of(encoded.view()));
+        encode_event(event.is_delete, as_text(event.record.view()), as_text(before));
+    body.append(as_text(encoded.view()));
   }
   send_part(body.take());
 }

@@ -48,7 +48,7 @@ void RecentEvents::read_previous(mvcc::Store& store) {
       // Otherwise its watchers read history, which reports the error.
       if (fetched.error == mvcc::ReadError::kNone && !fetched.records[i].empty())
         event->with_previous =
-            encode_event(event->is_delete, text_of(record.view()), text_of(fetched.records[i]));
+            encode_event(event->is_delete, as_text(record.view()), as_text(fetched.records[i]));
     }
     on_read_();
   };

@@ -51,7 +51,7 @@ void Replay::on_read(const mvcc::Changes& result) {
     auto event = std::make_shared<EncodedEvent>();
     event->revision = change.revision.main;
     event->is_delete = change.is_delete;
-    event->plain = encode_event(change.is_delete, text_of(change.record), text_of(change.previous));
+    event->plain = encode_event(change.is_delete, as_text(change.record), as_text(change.previous));
     event->with_previous = event->plain;
     events_.push_back(event, event->plain.size());
     if (const auto many = events_.to_pack(); !many.empty()) events_.pack(pack(many, false));

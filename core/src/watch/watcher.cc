@@ -11,7 +11,7 @@ EventRef pack(std::span<const EventRef> events, bool previous) {
   for (const EventRef& event : events) size += (previous ? event->with_previous : event->plain).size();
   wire::Writer out(size);
   for (const EventRef& event : events)
-    out.append(text_of((previous ? event->with_previous : event->plain).view()));
+    out.append(as_text((previous ? event->with_previous : event->plain).view()));
   auto packed = std::make_shared<EncodedEvent>();
   packed->revision = events.front()->revision;
   packed->count = static_cast<uint32_t>(events.size());

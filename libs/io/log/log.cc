@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "libs/io/log/log_file.h"
+#include "quorate/plugin/bytes.h"
 
 namespace quorate::host {
 
@@ -26,8 +27,6 @@ uint64_t unix_now_ns() {
                                    std::chrono::system_clock::now().time_since_epoch())
                                    .count());
 }
-
-std::string_view text(ByteView v) { return {v.chars(), static_cast<size_t>(v.size)}; }
 
 }  // namespace
 
@@ -219,7 +218,7 @@ class NamedLog final : public plugin::Counted<plugin::Log> {
   NamedLog(LogSink* sink, std::string caller) : sink_(sink), caller_(std::move(caller)) {}
   bool enabled(LogLevel level) noexcept override { return sink_->enabled(level); }
   void write(LogLevel level, ByteView message, ByteView fields_json) noexcept override {
-    sink_->write(level, caller_, text(message), text(fields_json));
+    sink_->write(level, caller_, as_text(message), as_text(fields_json));
   }
   void* query(const char* id) noexcept override {
     return std::string_view(id) == plugin::Log::kId ? static_cast<plugin::Log*>(this) : nullptr;

@@ -1,6 +1,7 @@
 #include "libs/io/net/secure_layer.h"
 
 #include "base/assert.h"
+#include "quorate/plugin/bytes.h"
 
 namespace quorate::host {
 
@@ -9,17 +10,11 @@ using plugin::ByteView;
 using plugin::Code;
 using plugin::Status;
 
-namespace {
-
-ByteView view_of(const std::string& text) { return {text.data(), text.size()}; }
-
-}  // namespace
-
 Status SecureLayer::open(plugin::Channel& channel, const plugin::ConnectionInfo& info,
                          const std::string& server_name, const std::string& alpn) {
   QUORATE_ASSERT(!filter_, "a layer has one filter");
   const plugin::Side side = is_dialling() ? plugin::Side::kClient : plugin::Side::kServer;
-  Status status = channel.secure(info, side, view_of(server_name), view_of(alpn), filter_.out());
+  Status status = channel.secure(info, side, as_bytes(server_name), as_bytes(alpn), filter_.out());
   if (!status.ok()) return status;
   if (!filter_) return Status(Code::kInvalid, kNoFilter);
   end_ = static_cast<plugin::FilterEnd*>(filter_->query(plugin::FilterEnd::kId));
@@ -53,8 +48,8 @@ void SecureLayer::describe(plugin::ConnectionInfo* info) {
     certificate_ =
         plugin::Ref<plugin::ClientCertificate>::share(static_cast<plugin::ClientCertificate*>(found));
   info->secure = 1;
-  info->alpn = view_of(alpn_);
-  info->principal = view_of(principal_);
+  info->alpn = as_bytes(alpn_);
+  info->principal = as_bytes(principal_);
 }
 
 SecureLayer::OnSecured SecureLayer::end_handshake() {

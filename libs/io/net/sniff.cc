@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "base/assert.h"
+#include "quorate/plugin/bytes.h"
 
 namespace quorate::host {
 namespace {
@@ -13,12 +14,9 @@ constexpr uint8_t kTlsMajorVersion = 3;
 constexpr std::string_view kOfferMagic = "quorcall";
 constexpr size_t kOfferBytes = kOfferMagic.size() + sizeof(uint64_t);
 
-std::string_view sniffed_text(plugin::ByteView bytes) { return {bytes.chars(), bytes.size}; }
-
 // Nothing may follow an offer, because the other side speaks next.
 bool may_become_offer(plugin::ByteView first) {
-  return first.size <= kOfferBytes &&
-         kOfferMagic.starts_with(sniffed_text(first).substr(0, kOfferMagic.size()));
+  return first.size <= kOfferBytes && kOfferMagic.starts_with(as_text(first).substr(0, kOfferMagic.size()));
 }
 
 uint64_t member_of_offer(plugin::ByteView offer) {
@@ -56,14 +54,14 @@ bool looks_like_tls(plugin::ByteView first) {
 
 bool looks_like_http1(plugin::ByteView first) {
   for (const char* method : {"GET ", "HEAD ", "POST ", "PUT ", "DELETE ", "OPTIONS ", "PATCH "}) {
-    if (sniffed_text(first).starts_with(method)) return true;
+    if (as_text(first).starts_with(method)) return true;
   }
   return false;
 }
 
 const char* transport_needed_for(plugin::ByteView first) {
-  if (sniffed_text(first).starts_with("PRI * HTTP/2")) return "transport-grpc";
-  if (sniffed_text(first).starts_with("quorTCP\n")) return "transport-tcp";
+  if (as_text(first).starts_with("PRI * HTTP/2")) return "transport-grpc";
+  if (as_text(first).starts_with("quorTCP\n")) return "transport-tcp";
   return nullptr;
 }
 

@@ -95,7 +95,7 @@ class ChangeReplay : public testing::Test {
     writer.end_bucket(kKeyBucket);
     StateWriter(&writer).finish({}, {});
     const std::string header = BoltWriter::header(writer.finish());
-    files_->put("/base", mvcc::bytes_of(header + body));
+    files_->put("/base", as_bytes(header + body));
     EXPECT_TRUE(base_.open(*files_, "/base").ok());
     EXPECT_TRUE(replay_.emplace(base_).scan_base().ok());
   }
@@ -107,7 +107,7 @@ class ChangeReplay : public testing::Test {
         replay_->write_base([&](std::string_view bytes) { return file += bytes, plugin::Status(); }).ok());
     EXPECT_TRUE(replay_->write(batch).ok());
     EXPECT_TRUE(replay_->finish(&header).ok());
-    files_->put("/result", mvcc::bytes_of(file.replace(0, header.size(), header)));
+    files_->put("/result", as_bytes(file.replace(0, header.size(), header)));
     EXPECT_TRUE(result_.open(*files_, "/result").ok());
     EXPECT_TRUE(read_state_records(result_.bolt(), &records_).ok());
     std::vector<int64_t> revisions;

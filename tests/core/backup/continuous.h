@@ -14,6 +14,7 @@
 
 #include "backup/database.h"
 #include "libs/io/base/machine.h"
+#include "quorate/plugin/bytes.h"
 #include "support/cluster/cluster.h"
 #include "tools/ctl/archive/expiry.h"
 #include "tools/ctl/archive/times.h"
@@ -58,7 +59,7 @@ inline Keys keys_in_file(const std::string& path) {
   Keys keys;
   const auto take = [&](std::string_view key, std::string_view value) {
     mvcc::KeyValueView kv;
-    EXPECT_TRUE(mvcc::decode(mvcc::bytes_of(value), &kv));
+    EXPECT_TRUE(mvcc::decode(as_bytes(value), &kv));
     keys[std::string(kv.key)] = {std::string(kv.value), kv.create, kv.mod, kv.version, kv.lease};
     if (key.size() == mvcc::kTombstoneKeySize) keys.erase(std::string(kv.key));
     return plugin::Status();

@@ -63,7 +63,7 @@ std::string bolt_file(const std::map<std::string, Entries>& buckets) {
 
 Status read_bucket(const std::string& bytes, const std::string& bucket, Entries* out) {
   const auto files = plugin::make<FaultFiles>();
-  files->put("/db", mvcc::bytes_of(bytes));
+  files->put("/db", as_bytes(bytes));
   plugin::Ref<File> file;
   BoltReader reader;
   Status status = files->open("/db", plugin::kOpenRead, file.out());
@@ -195,7 +195,7 @@ struct Machine {
   }
   void put(const std::string& path, const std::string& bytes) {
     files.make_dirs(path.substr(0, std::max<size_t>(path.rfind('/'), 1)));
-    files.put(path, mvcc::bytes_of(bytes));
+    files.put(path, as_bytes(bytes));
   }
   void put_all(const std::string& directory, const Entries& all) {
     for (const auto& [name, bytes] : all) put(std::filesystem::path(directory) / name, bytes);
@@ -378,8 +378,8 @@ TEST(Restore, RefusesBadInputAndLeavesNothing) {
   const auto record = [](int64_t revision, bool tombstone) {
     const mvcc::KeyValueView kv =
         tombstone ? mvcc::KeyValueView{.key = "k"} : mvcc::KeyValueView{"k", "v", 2, revision, 1, 0};
-    return Entries::value_type(mvcc::chars_of(mvcc::RecordKey({revision, 0}, tombstone).view()),
-                               mvcc::chars_of(mvcc::encode(kv).view()));
+    return Entries::value_type(as_text(mvcc::RecordKey({revision, 0}, tombstone).view()),
+                               as_text(mvcc::encode(kv).view()));
   };
   const auto with_keys = [](const Entries& keys, const Entries& roles = {}) {
     const std::string file = bolt_file({{"authRoles", roles}, {"key", keys}, {"meta", {}}});
@@ -425,12 +425,12 @@ TEST(Restore, RefusesBadInputAndLeavesNothing) {
 // etcd was saved in the middle of a compaction, and has removed revision 3 already.
 TEST(Restore, FinishesAScheduledCompaction) {
   const auto key_of = [](int64_t revision) {
-    return std::string(mvcc::chars_of(mvcc::RecordKey({revision, 0}, false).view()));
+    return std::string(as_text(mvcc::RecordKey({revision, 0}, false).view()));
   };
   Entries keys;
   for (const int64_t revision : {4, 5}) {
     const mvcc::KeyValueView kv{"k", "v", 2, revision, revision - 1, 0};
-    keys[key_of(revision)] = mvcc::chars_of(mvcc::encode(kv).view());
+    keys[key_of(revision)] = as_text(mvcc::encode(kv).view());
   }
   const Entries meta = {{"finishedCompactRev", key_of(2)}, {"scheduledCompactRev", key_of(4)}};
   Machine machine;

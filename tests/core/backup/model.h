@@ -2,6 +2,7 @@
 #pragma once
 
 #include "backup/database.h"
+#include "quorate/plugin/bytes.h"
 #include "tools/ctl/archive/agent.h"
 
 namespace quorate::ctl::archive::model {
@@ -75,7 +76,7 @@ class MemorySource final : public Source {
     std::map<int64_t, std::string> ordered;
     for (const auto& [key, record] : up().records()) ordered[up().keys.at(key).first] = record;
     for (const auto& [mod, record] : ordered)
-      writer.put(mvcc::chars_of(mvcc::RecordKey({mod, 0}, false).view()), record);
+      writer.put(as_text(mvcc::RecordKey({mod, 0}, false).view()), record);
     writer.end_bucket(backup::kKeyBucket);
     backup::StateRecords records{{"auth/revision", std::to_string(up().auth_revision)}};
     for (const int64_t id : leases()) records[backup::lease_record_name(id)] = std::to_string(ttl_of(id));

@@ -173,7 +173,7 @@ class World {
     std::map<std::string, int64_t> leases;
     const auto take = [&](std::string_view key, std::string_view value) {
       mvcc::KeyValueView kv;
-      EXPECT_TRUE(mvcc::decode(mvcc::bytes_of(value), &kv));
+      EXPECT_TRUE(mvcc::decode(as_bytes(value), &kv));
       moment.records[std::string(kv.key)] = value;
       leases[std::string(kv.key)] = kv.lease;
       if (key.size() == mvcc::kTombstoneKeySize) moment.records.erase(std::string(kv.key));

@@ -9,14 +9,13 @@
 namespace quorate::test::continuous::salvage {
 namespace {
 
-using mvcc::bytes_of;
 using server::salvage::with_checksum;
 using Files = std::map<std::string, std::string>;  // by path
 
 constexpr int kWithHoles = 7;
 
 std::string record_key(int64_t main, bool is_tombstone = false) {
-  return std::string(mvcc::chars_of(mvcc::RecordKey({main, 0}, is_tombstone).view()));
+  return std::string(as_text(mvcc::RecordKey({main, 0}, is_tombstone).view()));
 }
 
 class Salvage : public testing::Test {
@@ -116,7 +115,7 @@ class Salvage : public testing::Test {
     ASSERT_TRUE(
         engine.engine->open({.directory = directory.c_str(), .keyspaces = 2}, nullptr, store.out()).ok());
     const plugin::WriteOp op{value.empty() ? plugin::WriteKind::kDelete : plugin::WriteKind::kPut, keyspace,
-                             bytes_of(key), bytes_of(value)};
+                             as_bytes(key), as_bytes(value)};
     ASSERT_TRUE(store->write({&op, 1}, 1).ok() && store->sync(1).ok() && store->close().ok());
   }
   void damage_record(int64_t main, bool is_tombstone = false) {
@@ -137,7 +136,7 @@ class Salvage : public testing::Test {
     stop();
     for (const auto& [key, main] : old) {
       const plugin::Buffer record = mvcc::encode({key, "old", main, main, 1, 0});
-      tamper(0, record_key(main), with_checksum(record_key(main), mvcc::chars_of(record.view())));
+      tamper(0, record_key(main), with_checksum(record_key(main), as_text(record.view())));
     }
   }
 

@@ -66,7 +66,7 @@ class IndexRecordsTest : public testing::Test {
   }
   IndexRecords stored_state() const {
     mvcc::State state;
-    EXPECT_TRUE(mvcc::State::decode(mvcc::bytes_of(state_record()), &state).ok());
+    EXPECT_TRUE(mvcc::State::decode(as_bytes(state_record()), &state).ok());
     return state.index_records;
   }
   bool logged(const std::string& text) {
@@ -178,7 +178,7 @@ TEST_F(IndexRecordsTest, TheScrubHasAWrongOneRebuilt) {
   fill(200);
   rig_.settle();
   std::string wrong;  // with a right checksum, so that no start would notice
-  ASSERT_TRUE(mvcc::append_index_record(mvcc::bytes_of(record(50)),
+  ASSERT_TRUE(mvcc::append_index_record(as_bytes(record(50)),
                                         mvcc::encode({"other", "v", 50, 50, 1, 0}).view(), &wrong));
   tamper(mvcc::kMetaKeyspace, [&](auto& all) { all.at(index_record(50)) = wrong; });
   for (int i = 0; i < 300 && stored_state() == IndexRecords::kComplete; ++i)

@@ -32,11 +32,11 @@ TEST(Records, ForeignKeysAreRefused) {
   for (size_t i : {0u, 8u, 9u, 17u}) {
     std::string bad = good;
     bad[i] = static_cast<char>(0xff);
-    EXPECT_FALSE(parse_record_key(bytes_of(bad), &revision, &tombstone)) << i;
+    EXPECT_FALSE(parse_record_key(as_bytes(bad), &revision, &tombstone)) << i;
   }
   std::string zero(17, '\0');
   zero[8] = '_';
-  EXPECT_FALSE(parse_record_key(bytes_of(zero), &revision, &tombstone)) << "there is no revision 0";
+  EXPECT_FALSE(parse_record_key(as_bytes(zero), &revision, &tombstone)) << "there is no revision 0";
 }
 
 TEST(Records, EncodeAsTheMessageTableDoes) {
@@ -102,7 +102,7 @@ TEST(Records, UnknownFieldsAreSkipped) {
       6 + 5 + 9);
   KeyValueView kv;
   bytes = unknown + bytes + unknown;
-  ASSERT_TRUE(decode(bytes_of(bytes), &kv));
+  ASSERT_TRUE(decode(as_bytes(bytes), &kv));
   EXPECT_EQ(kv.key, "k");
   EXPECT_EQ(kv.lease, 4);
 }
@@ -111,17 +111,17 @@ TEST(Records, AChecksumBelongsToItsRevision) {
   std::string record = text(encode({"k", "v", 1, 2, 3, 4}).view());
   RecordKey key({2, 0}, false);
   std::string stored = record + std::string(4, 0);
-  store_checksum(record_checksum(key.view(), bytes_of(record)),
+  store_checksum(record_checksum(key.view(), as_bytes(record)),
                  reinterpret_cast<uint8_t*>(stored.data()) + record.size());
   plugin::ByteView out;
-  ASSERT_TRUE(open_record(key.view(), bytes_of(stored), &out));
+  ASSERT_TRUE(open_record(key.view(), as_bytes(stored), &out));
   EXPECT_EQ(text(out), record);
-  EXPECT_FALSE(open_record(RecordKey({3, 0}, false).view(), bytes_of(stored), &out));
-  EXPECT_FALSE(open_record(RecordKey({2, 0}, true).view(), bytes_of(stored), &out));
+  EXPECT_FALSE(open_record(RecordKey({3, 0}, false).view(), as_bytes(stored), &out));
+  EXPECT_FALSE(open_record(RecordKey({2, 0}, true).view(), as_bytes(stored), &out));
   for (size_t i = 0; i < stored.size(); ++i) {
     std::string bad = stored;
     bad[i] = static_cast<char>(bad[i] ^ 1);
-    EXPECT_FALSE(open_record(key.view(), bytes_of(bad), &out)) << i;
+    EXPECT_FALSE(open_record(key.view(), as_bytes(bad), &out)) << i;
   }
   EXPECT_FALSE(open_record(key.view(), {stored.data(), 3}, &out));
 }
@@ -140,10 +140,10 @@ TEST(Records, StateRoundTripsAndDamageIsSeen) {
     state.contents = contents;
     const std::string bytes = state.encode();
     EXPECT_EQ(bytes.size(), contents ? 96u : 56u);
-    EXPECT_EQ(State::encoded_size(bytes_of(bytes)), bytes.size());
+    EXPECT_EQ(State::encoded_size(as_bytes(bytes)), bytes.size());
     State back;
     back.contents = Contents();
-    ASSERT_TRUE(State::decode(bytes_of(bytes), &back).ok());
+    ASSERT_TRUE(State::decode(as_bytes(bytes), &back).ok());
     EXPECT_EQ(back.batch, state.batch);
     EXPECT_EQ(back.applied, state.applied);
     EXPECT_EQ(back.applied_term, state.applied_term);
@@ -154,7 +154,7 @@ TEST(Records, StateRoundTripsAndDamageIsSeen) {
     for (size_t i = 0; i < bytes.size(); ++i) {
       std::string bad = bytes;
       bad[i] = static_cast<char>(bad[i] ^ 0x10);
-      EXPECT_EQ(State::decode(bytes_of(bad), &back).code(),
+      EXPECT_EQ(State::decode(as_bytes(bad), &back).code(),
                 i < 4 ? plugin::Code::kIncompatible : plugin::Code::kCorruption)
           << i;
     }
@@ -168,7 +168,7 @@ TEST(Records, TheStateBesideAPartialEntryKeepsItsBytes) {
     fixture.append(1, static_cast<char>(field)).append(7, '\0');
   fixture.append("\xce\xbf\x52\xeb", 4);
   State state;
-  ASSERT_TRUE(State::decode(bytes_of(fixture), &state).ok());
+  ASSERT_TRUE(State::decode(as_bytes(fixture), &state).ok());
   EXPECT_TRUE(state.has_partial_entry);
   EXPECT_EQ(state.revision, 4);
   EXPECT_EQ(state.contents, (Contents{{7, 8, 9}, {10, 0, 11}}));
@@ -177,7 +177,7 @@ TEST(Records, TheStateBesideAPartialEntryKeepsItsBytes) {
   for (const IndexRecords index_records : {IndexRecords::kUnusable, IndexRecords::kComplete}) {
     state.index_records = index_records;
     State back;
-    ASSERT_TRUE(State::decode(bytes_of(state.encode()), &back).ok());
+    ASSERT_TRUE(State::decode(as_bytes(state.encode()), &back).ok());
     EXPECT_EQ(back.index_records, index_records);
   }
 }
@@ -194,7 +194,7 @@ TEST(Records, AStateThatNoStoreCanBeInIsRefused) {
     State state, back;
     state.revision = c.revision;
     state.compacted = c.compacted;
-    plugin::Status status = State::decode(bytes_of(state.encode()), &back);
+    plugin::Status status = State::decode(as_bytes(state.encode()), &back);
     EXPECT_EQ(status.code(), c.good ? plugin::Code::kOk : plugin::Code::kCorruption)
         << c.revision << " " << c.compacted << ": " << status.text();
   }

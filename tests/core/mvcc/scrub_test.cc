@@ -162,7 +162,7 @@ TEST_F(ScrubTest, AnOlderStateRecordIsTakenAsItIs) {
   fill(10);
   stop();
   mvcc::State state;
-  ASSERT_TRUE(mvcc::State::decode(mvcc::bytes_of(meta().at(std::string(mvcc::kStateKey))), &state).ok());
+  ASSERT_TRUE(mvcc::State::decode(as_bytes(meta().at(std::string(mvcc::kStateKey))), &state).ok());
   ASSERT_TRUE(state.contents.has_value());
   state.contents.reset();
   meta()[std::string(mvcc::kStateKey)] = state.encode();
@@ -338,7 +338,7 @@ TEST_F(ScrubTest, ProofsOfEqualStoresAreEqual) {
   const std::string name = record(70);
   std::string forged = text_of(mvcc::encode({"key68", "other68", 70, 70, 1, 0}).view());
   uint8_t sum[mvcc::kChecksumSize];
-  mvcc::store_checksum(mvcc::record_checksum(mvcc::bytes_of(name), mvcc::bytes_of(forged)), sum);
+  mvcc::store_checksum(mvcc::record_checksum(as_bytes(name), as_bytes(forged)), sum);
   records().at(name) = forged.append(reinterpret_cast<const char*>(sum), sizeof sum);
   pass();
   EXPECT_TRUE(rig_.damage.empty()) << "alone nobody can tell: " << rig_.damage[0];

@@ -424,7 +424,7 @@ class Scenario {
       mvcc::RecordKey key(mod, v.tombstone);
       logical += key.view().size + record.size();
       char sum[4];
-      mvcc::store_checksum(mvcc::record_checksum(key.view(), mvcc::bytes_of(record)),
+      mvcc::store_checksum(mvcc::record_checksum(key.view(), as_bytes(record)),
                            reinterpret_cast<uint8_t*>(sum));
       expected[text_of(key.view())] = record + std::string(sum, 4);
     }

@@ -43,7 +43,7 @@ class StoreTest : public testing::Test {
     std::string name = text_of(mvcc::RecordKey(revision, kv.version == 0).view());
     std::string record = text_of(mvcc::encode(kv).view());
     uint8_t sum[mvcc::kChecksumSize];
-    mvcc::store_checksum(mvcc::record_checksum(mvcc::bytes_of(name), mvcc::bytes_of(record)), sum);
+    mvcc::store_checksum(mvcc::record_checksum(as_bytes(name), as_bytes(record)), sum);
     rig_.disk->live[0][name] = record.append(reinterpret_cast<const char*>(sum), sizeof sum);
   }
   void plant_tombstone(mvcc::Revision revision, const std::string& key) {

@@ -28,7 +28,7 @@ class StoreWorkers : public testing::Test {
   std::string expected() {
     wire::Writer out;
     rig_.store->range(query_, [&](const mvcc::RangeResult& result) {
-      for (const mvcc::Record& record : result.records) out.message_field(2, mvcc::chars_of(record));
+      for (const mvcc::Record& record : result.records) out.message_field(2, as_text(record));
     });
     rig_.executor.run_until_idle();
     return std::string(out.view());
@@ -41,7 +41,7 @@ class StoreWorkers : public testing::Test {
     cursor->next(1 << 20, [this](const mvcc::Fetched& part) { part_ = part; });
     rig_.executor.run_until_idle();
   }
-  std::string_view part() const { return mvcc::chars_of(part_.encoded.view()); }
+  std::string_view part() const { return as_text(part_.encoded.view()); }
 
   // Most keys are overwritten or deleted, and a third of the history is compacted.
   void write_history() {

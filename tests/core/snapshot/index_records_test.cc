@@ -98,7 +98,7 @@ TEST_P(IndexRecordsOf, ASnapshotIsTheSameWithThemAndTheReceiverMakesItsOwn) {
   for (uint64_t number = 0; !receiver->loader().complete(); ++number) {
     plugin::Buffer chunk, other;
     ASSERT_TRUE(sources[0]->read(number, &chunk).ok() && sources[1]->read(number, &other).ok());
-    ASSERT_EQ(mvcc::chars_of(chunk.view()), mvcc::chars_of(other.view())) << number;
+    ASSERT_EQ(as_text(chunk.view()), as_text(other.view())) << number;
     ASSERT_TRUE(receiver->add(chunk.view()).ok());
   }
   ASSERT_TRUE(receiver->close().ok());

@@ -56,7 +56,7 @@ TEST_F(RocksDbLoad, ANameThatCouldNotBeRemovedDoesNotCostATable) {
 TEST_F(RocksDbLoad, TheFirstViewAfterASnapshotCostsNoRecord) {
   subject_.must_open();
   const auto key_at = [](int64_t main) {
-    return std::string(mvcc::chars_of(mvcc::RecordKey({main, 0}, false).view()));
+    return std::string(as_text(mvcc::RecordKey({main, 0}, false).view()));
   };
   snapshot::ChunkWriter entries(snapshot::ChunkKind::kEntries, 1, 1, snapshot::kMinChunkBytes);
   for (const int64_t main : {2, 3, 4}) {

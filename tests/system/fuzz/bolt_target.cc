@@ -32,11 +32,10 @@ std::string seed(bool small_buckets, size_t value_bytes) {
     const std::string value(value_bytes, '\0');
     const mvcc::KeyValueView kv = tombstone ? mvcc::KeyValueView{.key = "k"}
                                             : mvcc::KeyValueView{"k", value, 2, revision, revision - 1, 0};
-    writer.put(mvcc::chars_of(mvcc::RecordKey({revision, 0}, tombstone).view()),
-               mvcc::chars_of(mvcc::encode(kv).view()));
+    writer.put(as_text(mvcc::RecordKey({revision, 0}, tombstone).view()), as_text(mvcc::encode(kv).view()));
   }
   writer.end_bucket("key");
-  writer.put("finishedCompactRev", mvcc::chars_of(mvcc::RecordKey({2, 0}, false).view()));
+  writer.put("finishedCompactRev", as_text(mvcc::RecordKey({2, 0}, false).view()));
   writer.end_bucket("meta");
   if (small_buckets) {
     writer.put(std::string("\0\0\0\0\0\0\0\7", 8), "\x08\x07\x10\x3c");
@@ -63,7 +62,7 @@ std::vector<std::string> seeds() { return {seed(true, 3), seed(false, 0), seed(f
 
 void run(std::string_view input) {
   const auto files = plugin::make<test::FaultFiles>();
-  files->put("/db", mvcc::bytes_of(expand(input)));
+  files->put("/db", as_bytes(expand(input)));
   backup::Database database;
   if (const plugin::Status status = database.open(*files, "/db"); !status.ok()) {
     EXPECT_NE(status.text_size(), 0u);

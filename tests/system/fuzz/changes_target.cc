@@ -56,7 +56,7 @@ void replay(const backup::ChangeBatch& batch) {
   writer.end_bucket("meta");
   header = backup::BoltWriter::header(writer.finish());
   const auto files = plugin::make<test::FaultFiles>();
-  files->put("/base", mvcc::bytes_of(header + file));
+  files->put("/base", as_bytes(header + file));
   backup::Database base, result;
   ASSERT_TRUE(base.open(*files, "/base").ok());
   backup::Replay replay(base);
@@ -67,7 +67,7 @@ void replay(const backup::ChangeBatch& batch) {
   ASSERT_TRUE(
       replay.write_base([&](std::string_view bytes) { return file += bytes, plugin::Status(); }).ok());
   ASSERT_TRUE(replay.write(batch).ok() && replay.finish(&header).ok());
-  files->put("/result", mvcc::bytes_of(file.replace(0, header.size(), header)));
+  files->put("/result", as_bytes(file.replace(0, header.size(), header)));
   ASSERT_TRUE(result.open(*files, "/result").ok());
   EXPECT_EQ(result.summary().revision, batch.end.revision);
   const backup::StateRecords none;

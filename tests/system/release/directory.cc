@@ -38,11 +38,11 @@ mvcc::State stored_state(plugin::Files* files, const std::string& directory, con
   plugin::Ref<plugin::ReadView> view;
   require(store->new_read_view(view.out()));
   ValueSink record;
-  require(view->get(mvcc::kMetaKeyspace, mvcc::bytes_of(mvcc::kStateKey), &record));
+  require(view->get(mvcc::kMetaKeyspace, as_bytes(mvcc::kStateKey), &record));
   view.reset();
   require(store->close());
   mvcc::State state;
-  require(mvcc::State::decode(mvcc::bytes_of(record.bytes), &state));
+  require(mvcc::State::decode(as_bytes(record.bytes), &state));
   return state;
 }
 

@@ -53,7 +53,7 @@ class End final : public plugin::FilterSink {
     plugin::ConnectionInfo info;
     info.id = static_cast<uint64_t>(side);
     info.role = role;
-    info.local_address = info.remote_address = bytes_of("127.0.0.1:2380");
+    info.local_address = info.remote_address = as_bytes("127.0.0.1:2380");
     info.limits = &limits_;
     Status status = channel->secure(info, side, Lender()(server_name), Lender()(alpn), filter_.out());
     if (!status.ok()) return status;
@@ -65,7 +65,7 @@ class End final : public plugin::FilterSink {
   void send(std::string_view text) {
     const size_t half = text.size() / 2;
     const Buffer parts[] = {
-        Buffer::copy_of(bytes_of(text.substr(0, half))), {}, Buffer::copy_of(bytes_of(text.substr(half)))};
+        Buffer::copy_of(as_bytes(text.substr(0, half))), {}, Buffer::copy_of(as_bytes(text.substr(half)))};
     finish(no_block("to_wire()", [&] { return filter_->to_wire({parts, std::size(parts)}, this); }));
     require_ok(error, "to_wire()");
   }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "quorate/plugin/auth.h"
+#include "quorate/plugin/bytes.h"
 #include "tools/check/auth/figures.h"
 #include "tools/check/suite.h"
 #include "tools/check/watch/blocking.h"
@@ -9,8 +10,6 @@
 #include "tools/check/watch/secrets.h"
 
 namespace quorate::check::auth {
-
-inline plugin::ByteView bytes_of(std::string_view text) { return {text.data(), text.size()}; }
 
 // Called wherever a plugin calls the host. After start_hesitating() it sometimes lets other threads run, so
 // that their requests overlap. [thread-safe]

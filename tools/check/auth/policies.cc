@@ -41,8 +41,8 @@ AuthResult identify(plugin::Identity* identity, const std::string& certificate_n
   plugin::ConnectionInfo connection;
   connection.id = ++last_id;
   connection.secure = certificate_name.empty() ? 0 : 1;
-  connection.local_address = bytes_of(uid < 0 ? "127.0.0.1:2379" : "unix:/run/quorate.sock");
-  connection.remote_address = bytes_of(uid < 0 ? "127.0.0.1:40000" : "unix:");
+  connection.local_address = as_bytes(uid < 0 ? "127.0.0.1:2379" : "unix:/run/quorate.sock");
+  connection.remote_address = as_bytes(uid < 0 ? "127.0.0.1:40000" : "unix:");
   connection.principal = lend(certificate_name);
   connection.unix_uid = connection.unix_gid = uid;
   connection.unix_pid = uid < 0 ? -1 : 1;
@@ -160,7 +160,7 @@ Status authorize(const Instance& instance, const std::string& user, const std::s
   principal.external = group.empty() ? 0 : 1;
   principal.groups = {&groups, principal.external};
   const plugin::CallerInfo caller{
-      .principal = &principal, .roles = principal.groups, .address = bytes_of(address)};
+      .principal = &principal, .roles = principal.groups, .address = as_bytes(address)};
   auto* with_caller = instance.find<plugin::CallerAuthorizer>();
   auto* plain = with_caller == nullptr ? instance.need<plugin::Authorizer>() : nullptr;
   const plugin::View<plugin::KeyUse> uses(keys.data(), keys.size());
@@ -178,10 +178,10 @@ void check_authorizer(const Target& target) {
   const std::string binary("\0\xff\n", 3), nul(1, '\0'), large(64u << 10, 'k');
   const std::vector<plugin::KeyUse> requests[] = {{},
                                                   {{}},
-                                                  {{bytes_of(binary), {}, 1}},
-                                                  {{bytes_of(nul), bytes_of(nul), 0}},
-                                                  {{bytes_of(large), bytes_of("a"), 1}},
-                                                  std::vector<plugin::KeyUse>(128, {bytes_of("k"), {}, 1})};
+                                                  {{as_bytes(binary), {}, 1}},
+                                                  {{as_bytes(nul), as_bytes(nul), 0}},
+                                                  {{as_bytes(large), as_bytes("a"), 1}},
+                                                  std::vector<plugin::KeyUse>(128, {as_bytes("k"), {}, 1})};
   for (const std::vector<plugin::KeyUse>& keys : requests) {
     (void)authorize(instance, "root", "", "/etcdserverpb.KV/Txn", keys);
     (void)authorize(instance, binary, binary, "/unknown.Service/Method", keys);
@@ -193,7 +193,7 @@ void check_authorizer(const Target& target) {
         const std::string number = std::to_string(i), key = setting(target, "allowed-key") + number;
         (void)authorize(
             instance, setting(target, "user", "ann") + (is_new_user ? number : ""), setting(target, "group"),
-            write != 0 ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range", {{bytes_of(key), {}, write}});
+            write != 0 ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range", {{as_bytes(key), {}, write}});
       });
     }
   }
@@ -230,7 +230,7 @@ std::map<std::string, bool> verdicts_in_order(const Target& target, const Instan
     what.append(write != 0 ? " writing " : " reading ").append(quote(key)).append(" to ").append(quote(end));
     what.append(" for ").append(quote(user)).append(" with the role ").append(quote(group));
     verdicts[what] =
-        decide(instance, user, group, methods[n >> 7], {{bytes_of(key), bytes_of(end), write}}).ok();
+        decide(instance, user, group, methods[n >> 7], {{as_bytes(key), as_bytes(end), write}}).ok();
   }
   return verdicts;
 }
@@ -306,14 +306,14 @@ Workloads policy_workloads(const Target& target, const Instance& instance) {
                     denied = setting(target, "denied-key", "/d");
   const auto same = [=, &instance](uint64_t) {
     for (const std::string& key : {allowed, denied})
-      (void)authorize(instance, user, group, "/etcdserverpb.KV/Put", {{bytes_of(key), {}, 1}});
+      (void)authorize(instance, user, group, "/etcdserverpb.KV/Put", {{as_bytes(key), {}, 1}});
   };
   const auto distinct = [=, &instance](uint64_t number) {
     const std::string name = distinct_name(number), key = (number % 2 == 0 ? allowed : denied) + name;
     const bool is_stranger = number % 3 != 0, reads = number % 5 == 0;
     (void)authorize(instance, is_stranger ? name : user, is_stranger ? name : group,
                     reads ? "/etcdserverpb.KV/Range" : "/etcdserverpb.KV/Put",
-                    {{bytes_of(key), {}, reads ? 0u : 1u}},
+                    {{as_bytes(key), {}, reads ? 0u : 1u}},
                     is_stranger ? distinct_address(number) : "127.0.0.1:40000");
   };
   all.push_back({"decisions on the same keys", kSameInput, same, {}, 128, 128});
@@ -329,7 +329,7 @@ std::string policy_verdicts(const Target& target, const Instance& instance) {
     const std::string key = setting(target, name);
     if (key.empty()) continue;
     const Status status = decide(instance, setting(target, "user", "ann"), setting(target, "group"),
-                                 "/etcdserverpb.KV/Put", {{bytes_of(key), {}, 1}});
+                                 "/etcdserverpb.KV/Put", {{as_bytes(key), {}, 1}});
     text.append(quote(key)).append(status.ok() ? " allowed; " : " denied; ");
   }
   return text;

@@ -123,7 +123,7 @@ void compact_on_full_disk(const Target& target, uint64_t free_kib, uint64_t batc
 Status read_back(plugin::ReadView* view, const std::string& method, const Batch& batch, Answers* sink) {
   if (method == "scan()") return view->scan({.keyspace = kRecords}, sink);
   std::vector<plugin::ByteView> keys;
-  for (const Change& change : batch) keys.push_back(bytes(change.key));
+  for (const Change& change : batch) keys.push_back(as_bytes(change.key));
   if (method == "multi_get()") return view->multi_get(kRecords, {keys.data(), keys.size()}, sink);
   for (const plugin::ByteView key : keys)
     if (Status s = view->get(kRecords, key, sink); !s.ok() && s.code() != Code::kNotFound) return s;
@@ -235,7 +235,7 @@ std::string unnoticed_damage(Subject* subject, uint64_t seed, uint64_t batches) 
   }
   const Ref<plugin::ReadView> view = subject->view();
   Answers applied;
-  const Status found = view->get(kMeta, bytes("applied"), &applied);
+  const Status found = view->get(kMeta, as_bytes("applied"), &applied);
   uint64_t n = found.code() == Code::kNotFound ? 0 : batches;
   if (found.ok()) n = std::strtoull(applied.entries.at(0).value.c_str(), nullptr, 10);
   if (n > batches) return "get() returned ok with a wrong value";
@@ -244,7 +244,7 @@ std::string unnoticed_damage(Subject* subject, uint64_t seed, uint64_t batches) 
     const Model::Map& map = model.keyspace(keyspace);
     for (const auto& [key, value] : map) {
       Answers sink;
-      const Status s = view->get(keyspace, bytes(key), &sink);
+      const Status s = view->get(keyspace, as_bytes(key), &sink);
       if (s.code() == Code::kNotFound) return "get() returned not_found for a key that was written";
       if (s.ok() && sink.entries.at(0).value != value) return "get() returned ok with a wrong value";
       if (!s.ok() && n < batches) return "the store went back to an earlier state that cannot be read";

@@ -291,8 +291,8 @@ void Incarnation::read_view(HeldView& held, std::mt19937_64& random) {
   for (std::string& key : keys) key = history_.any_key(keyspace, random);
   const plugin::ScanOptions options{.keyspace = keyspace,
                                     .reverse = static_cast<uint32_t>(random() % 2),
-                                    .begin = random() % 2 == 0 ? plugin::ByteView() : bytes(keys[0]),
-                                    .end = random() % 2 == 0 ? plugin::ByteView() : bytes(keys[1]),
+                                    .begin = random() % 2 == 0 ? plugin::ByteView() : as_bytes(keys[0]),
+                                    .end = random() % 2 == 0 ? plugin::ByteView() : as_bytes(keys[1]),
                                     .read_ahead = random() % 2 << 20,
                                     .fill_cache = static_cast<uint32_t>(random() % 2)};
   plugin::ReadView* view = held.view.get();

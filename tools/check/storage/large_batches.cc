@@ -20,7 +20,7 @@ class LargeBatch {
     value_.resize(kValueBytes, ' ');
     for (uint64_t i = 0; i < changes_of(target); ++i) keys_.push_back(std::to_string(1'000'000 + i));
     for (const std::string& key : keys_)
-      operations_.push_back({plugin::WriteKind::kPut, kRecords, bytes(key), bytes(value_)});
+      operations_.push_back({plugin::WriteKind::kPut, kRecords, as_bytes(key), as_bytes(value_)});
     operations_.back().keyspace = kMeta;
   }
   LargeBatch(const LargeBatch&) = delete;

@@ -73,7 +73,7 @@ class RandomRun {
     std::string begin = awkward_key(random_);
     std::string end = awkward_key(random_);
     const auto keyspace = static_cast<uint32_t>(random_() % kKeyspaces);
-    const plugin::Status status = subject_.store()->compact(keyspace, bytes(begin), bytes(end));
+    const plugin::Status status = subject_.store()->compact(keyspace, as_bytes(begin), as_bytes(end));
     // A view may hold the space.
     if (views_.empty() || status.code() != Code::kRetryable) require_ok(status, "compact()");
   }
@@ -83,7 +83,7 @@ class RandomRun {
     subject_.must_close();
     for (Old& old : views_) {
       Answers none;
-      require_code(old.view->get(0, bytes("a"), &none), Code::kViewExpired, "get() after close()");
+      require_code(old.view->get(0, as_bytes("a"), &none), Code::kViewExpired, "get() after close()");
     }
     views_.clear();
     subject_.must_open();
@@ -125,8 +125,8 @@ class RandomRun {
     plugin::ScanOptions options;
     options.keyspace = keyspace;
     options.reverse = random_() % 2;
-    options.begin = bytes(begin);
-    options.end = bytes(end);
+    options.begin = as_bytes(begin);
+    options.end = as_bytes(end);
     options.read_ahead = random_() % 2 == 0 ? 0 : 1 << 20;
     options.fill_cache = random_() % 2;
     require_ok(checked_scan(old.view.get(), options, 1 + random_() % 100, old.model.keyspace(keyspace)),
@@ -164,8 +164,8 @@ void check_scan_order(const Target& target) {
   for (options.reverse = 0; options.reverse < 2; ++options.reverse) {
     for (const std::string& begin : bounds) {
       for (const std::string& end : bounds) {
-        options.begin = bytes(begin);
-        options.end = bytes(end);
+        options.begin = as_bytes(begin);
+        options.end = as_bytes(end);
         for (const uint64_t limit : {UINT64_MAX, uint64_t{1}})
           require_ok(checked_scan(view.get(), options, limit, model.keyspace(kRecords)), "scan()");
       }

@@ -142,7 +142,7 @@ void check_stored_secrets(const Target& target) {
   for (const plugin::Mark mark : {1, 2}) subject.must_write({put}, mark);
   subject.must_sync(2);
   Answers sink;
-  require_ok(subject.view()->get(kRecords, bytes(put.key), &sink), "get()");
+  require_ok(subject.view()->get(kRecords, as_bytes(put.key), &sink), "get()");
   require_ok(subject.view()->scan({}, &sink), "scan()");
   require_ok(subject.store()->compact(kRecords, {}, {}), "compact()");
   step("batches that are refused");

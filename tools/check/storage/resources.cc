@@ -51,12 +51,12 @@ void use_views(Subject* subject, const Model& model, int count) {
 
 void read_absent_key(Subject* subject, uint64_t number) {
   const std::string key = distinct_text(number), end = key + "x";
-  const plugin::ByteView wanted = bytes(key);
+  const plugin::ByteView wanted = as_bytes(key);
   const Ref<plugin::ReadView> view = subject->view();
   Answers sink;
   require_code(view->get(kRecords, wanted, &sink), plugin::Code::kNotFound, "get() of an absent key");
   require_ok(view->multi_get(kRecords, {&wanted, 1}, &sink), "multi_get()");
-  require_ok(view->scan({.begin = wanted, .end = bytes(end)}, &sink), "scan()");
+  require_ok(view->scan({.begin = wanted, .end = as_bytes(end)}, &sink), "scan()");
 }
 
 // Fills keyspace 0 with values that do not compress, and deletes them all. Returns the bytes on the disk in
@@ -228,7 +228,7 @@ void check_space(const Target& target) {
       skip("4 MiB of entries did not make the files grow; they may be preallocated");
     step(with_bounds ? "compact() of the range of 4 MiB of deleted entries" : "compact() of everything");
     const std::string begin = with_bounds ? "1" : "", end = with_bounds ? "2" : "";
-    require_ok(subject.store()->compact(kRecords, bytes(begin), bytes(end)), "compact()");
+    require_ok(subject.store()->compact(kRecords, as_bytes(begin), as_bytes(end)), "compact()");
     require_only_kept(&subject, "after compact()");
     if (!eventually([&] { return bytes_on_disk(subject) + kGarbageBytes / 2 <= full; }, 5))
       fail("the files had " + std::to_string(full) + " bytes with the entries, and have " +
@@ -321,7 +321,7 @@ void check_pinned_reads(const Target& target) {
   subject.must_open();
   for (uint64_t i = 1; i <= 20; ++i) subject.must_write(make_batch(1, i, false), i);
   const Ref<plugin::ReadView> view = subject.view();
-  require_ok(view->get(kMeta, bytes("applied"), &pins), "get()");
+  require_ok(view->get(kMeta, as_bytes("applied"), &pins), "get()");
   require_ok(view->scan({.keyspace = kRandom}, &pins), "scan()");
   for (uint64_t i = 21; i <= 60; ++i) subject.must_write(make_batch(1, i, false), i);
   subject.must_sync(60);

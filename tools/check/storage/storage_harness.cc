@@ -55,7 +55,7 @@ std::string difference(const Model& found, const Model& expected) {
 
 std::vector<plugin::WriteOp> view_of(const Batch& batch) {
   std::vector<plugin::WriteOp> ops;
-  for (const Change& c : batch) ops.push_back({c.kind, c.keyspace, bytes(c.key), bytes(c.value)});
+  for (const Change& c : batch) ops.push_back({c.kind, c.keyspace, as_bytes(c.key), as_bytes(c.value)});
   return ops;
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "quorate/plugin/bytes.h"
 #include "quorate/plugin/storage.h"
 #include "tools/check/storage/fault_files.h"
 #include "tools/check/suite.h"
@@ -18,8 +19,6 @@
 namespace quorate::check {
 
 using test::FaultFiles;
-
-inline plugin::ByteView bytes(const std::string& s) { return {s.data(), s.size()}; }
 
 constexpr uint32_t kKeyspaces = 3;
 constexpr uint32_t kRecords = 0;  // ascending keys; old ones are deleted

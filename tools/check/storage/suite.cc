@@ -17,7 +17,7 @@ void require_get(plugin::ReadView* view, uint32_t keyspace, const std::string& k
                  const std::string& value) {
   Answers sink;
   const std::string call = "get() of " + quote(key);
-  require_ok(view->get(keyspace, bytes(key), &sink), call);
+  require_ok(view->get(keyspace, as_bytes(key), &sink), call);
   require(sink.entries.size() == 1, call + " must call the sink once");
   require(sink.entries[0].value == value,
           call + " returned " + quote(sink.entries[0].value) + ", not " + quote(value));
@@ -70,7 +70,7 @@ void check_reads(const Target& target) {
     require_get(view.get(), 1, "k", "one");
     require_get(view.get(), 2, "", "");
     Answers sink;
-    require_code(view->get(2, bytes("gone"), &sink), Code::kNotFound, "get() of a deleted key");
+    require_code(view->get(2, as_bytes("gone"), &sink), Code::kNotFound, "get() of a deleted key");
   };
   step("reading a batch whose operations must apply in order, in separate keyspaces");
   require_first_batch();
@@ -187,7 +187,7 @@ void check_misuse(const Target& target) {
   Answers sink;
   plugin::ScanOptions scan;
   scan.keyspace = kKeyspaces;
-  require_code(view->get(kKeyspaces, bytes("k"), &sink), Code::kInvalid, "get() in an unknown keyspace");
+  require_code(view->get(kKeyspaces, as_bytes("k"), &sink), Code::kInvalid, "get() in an unknown keyspace");
   require_code(view->multi_get(kKeyspaces, {}, &sink), Code::kInvalid, "multi_get() in an unknown keyspace");
   require_code(view->scan(scan, &sink), Code::kInvalid, "scan() in an unknown keyspace");
   require_ok(subject.write({{WriteKind::kPut, 0, "k", "w"}}, 6), "write() after a refused batch");

@@ -6,6 +6,7 @@
 #include <memory>
 #include <random>
 
+#include "quorate/plugin/bytes.h"
 #include "quorate/plugin/http.h"
 #include "quorate/plugin/transport_close.h"
 #include "tools/check/suite.h"
@@ -15,8 +16,6 @@
 namespace quorate::check {
 
 using Metadata = std::vector<std::pair<std::string, std::string>>;
-
-inline plugin::ByteView as_bytes(std::string_view text) { return {text.data(), text.size()}; }
 
 // gRPC's status codes.
 constexpr uint32_t kCancelled = 1, kNotFound = 5, kResourceExhausted = 8, kUnimplemented = 12,

@@ -13,8 +13,6 @@
 namespace quorate::ctl::archive {
 namespace {
 
-using mvcc::bytes_of;
-
 struct Changes {
   Header header;
   std::string bytes;
@@ -60,7 +58,7 @@ class Restorer {
     uint64_t size = 0;
     require_ok(replay_->write_base([&](std::string_view bytes) {
       bar.set(size += bytes.size(), 0);
-      return output.append(bytes_of(bytes));
+      return output.append(as_bytes(bytes));
     }));
     uint64_t offset = 0, got = 0;
     for (const uint64_t length : spooled_) {
@@ -73,7 +71,7 @@ class Restorer {
     }
     std::string header, digest;
     require_ok(replay_->finish(&header));
-    require_ok(output.write_at(0, bytes_of(header)));
+    require_ok(output.write_at(0, as_bytes(header)));
     const std::unique_ptr<Sha256> hash = host::new_sha256();
     std::string buffer(1 << 20, 0);
     for (offset = 0; offset < size; offset += got) {
@@ -81,7 +79,7 @@ class Restorer {
       if (got == 0) throw Failure(kError, "the output was truncated while it was written");
       hash->add({buffer.data(), got});
     }
-    require_ok(output.append(bytes_of(hash->finish())));
+    require_ok(output.append(as_bytes(hash->finish())));
   }
 
  private:
@@ -98,7 +96,7 @@ class Restorer {
     try {
       const uint64_t total = archive_.read(name).size;
       const Header header = archive_.read(name, [&](std::string_view bytes) {
-        require_ok(file->append(bytes_of(bytes)));
+        require_ok(file->append(as_bytes(bytes)));
         bar.set(size += bytes.size(), total);
       });
       plugin::Status status = base_.open(file, size);
@@ -151,7 +149,7 @@ class Restorer {
     note_users(changes, is_whole);
     if (const plugin::Status status = replay_->scan(batch, last, is_whole); !status.ok())
       throw archive_.bad_object(header.name, status.text());
-    require_ok(spool_->append(bytes_of(bytes)));
+    require_ok(spool_->append(as_bytes(bytes)));
     spooled_.push_back(bytes.size());
     previous_ = header.id;
     current_ns_ = header.current_ns;

@@ -8,7 +8,7 @@ namespace quorate::ctl::archive {
 void SnapshotTransfer::download(const Environment& env, const Source& source) {
   file = env.archive.new_spool_file();
   source.download_snapshot([&](std::string_view bytes) {
-    if (const plugin::Status status = file->append(mvcc::bytes_of(bytes)); !status.ok())
+    if (const plugin::Status status = file->append(as_bytes(bytes)); !status.ok())
       throw Failure(kError, status.text() + std::string("; --spool-dir needs room for a snapshot"));
     header.size += std::ssize(bytes);
   });

@@ -27,7 +27,7 @@ bool EngineScan::scan_keyspace(uint32_t keyspace, std::optional<int64_t> last_re
   const RecordKey end({last_revision.value_or(0) + 1, 0}, false);
   plugin::ScanOptions options;
   options.keyspace = keyspace;
-  options.begin = bytes_of(begin);
+  options.begin = as_bytes(begin);
   if (last_revision) options.end = end.view();
   options.read_ahead = kStepBytes / 8;  // the last of it is read in vain
   options.fill_cache = 0;

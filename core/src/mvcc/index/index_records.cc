@@ -27,7 +27,7 @@ Status malformed(ByteView record_key, const char* what) {
 class IndexChanges {
  public:
   Status put(ByteView record_key, ByteView record) {
-    bytes_.append(kIndexPrefix).append(chars_of(record_key));
+    bytes_.append(kIndexPrefix).append(as_text(record_key));
     const size_t key_end = bytes_.size();
     if (!append_index_record(record_key, record, &bytes_))
       return malformed(record_key, "is not a key-value of that revision");
@@ -35,7 +35,7 @@ class IndexChanges {
     return {};
   }
   void remove(ByteView record_key) {
-    bytes_.append(kIndexPrefix).append(chars_of(record_key));
+    bytes_.append(kIndexPrefix).append(as_text(record_key));
     ends_.push_back({bytes_.size(), bytes_.size()});
   }
   // Follows the changes of records in `batch`.
@@ -102,7 +102,7 @@ class Conversion final : private plugin::ReadSink {
     state_.index_records = index_records;
     state_.batch = ++mark_;
     const std::string bytes = state_.encode();
-    const WriteOp put{WriteKind::kPut, kMetaKeyspace, bytes_of(kStateKey), bytes_of(bytes)};
+    const WriteOp put{WriteKind::kPut, kMetaKeyspace, as_bytes(kStateKey), as_bytes(bytes)};
     return store_->write({&put, 1}, mark_);
   }
 
@@ -128,8 +128,8 @@ class Conversion final : private plugin::ReadSink {
     if (Status s = open_view(store_, &view); !s.ok()) return s;
     plugin::ScanOptions options;
     options.keyspace = keyspace_;
-    options.begin = bytes_of(begin);
-    options.end = bytes_of(end);
+    options.begin = as_bytes(begin);
+    options.end = as_bytes(end);
     options.fill_cache = 0;
     const Status status = view->scan(options, this);
     return damage_.ok() ? status : damage_;
@@ -137,13 +137,13 @@ class Conversion final : private plugin::ReadSink {
 
   uint32_t entry(uint64_t, uint32_t, ByteView key, ByteView value) noexcept override {
     if (step_bytes_ >= kStepBytes || changes_.count() >= kStepRecords) {
-      resume_ = chars_of(key);
+      resume_ = as_text(key);
       return 0;
     }
     step_bytes_ += value.size;
     ByteView record;
     if (keyspace_ == kMetaKeyspace)
-      changes_.remove(bytes_of(chars_of(key).substr(kIndexPrefix.size())));
+      changes_.remove(as_bytes(as_text(key).substr(kIndexPrefix.size())));
     else
       damage_ =
           open_record(key, value, &record) ? changes_.put(key, record) : malformed(key, "fails its checksum");

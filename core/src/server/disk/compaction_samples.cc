@@ -23,10 +23,10 @@ Compactor::Samples CompactionSamplesFile::load(uint64_t interval_ns) const {
   std::string bytes;
   plugin::ByteView body;
   if (!read_file(*runtime_.files, path_, kMaxBytes, &bytes).ok() ||
-      !mvcc::open_record({}, mvcc::bytes_of(bytes), &body) || !bytes.starts_with(header(interval_ns)))
+      !mvcc::open_record({}, as_bytes(bytes), &body) || !bytes.starts_with(header(interval_ns)))
     return {};
   Compactor::Samples samples;
-  for (wire::FieldReader fields(mvcc::chars_of(body)); fields.next();)
+  for (wire::FieldReader fields(as_text(body)); fields.next();)
     if (fields.number() == 4 && fields.is_varint()) samples.push_back(static_cast<int64_t>(fields.varint()));
   return samples;
 }

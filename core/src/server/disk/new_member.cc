@@ -144,7 +144,7 @@ Status NewMember::clear_log() {
 
 Status NewMember::write_file(const std::string& name, std::string_view text) {
   return replace_file(files_, staging_ + "/" + name,
-                      [&](const std::string&, File& file) { return file.append(mvcc::bytes_of(text)); });
+                      [&](const std::string&, File& file) { return file.append(as_bytes(text)); });
 }
 
 Status NewMember::load(const backup::Database& database, const backup::StateRecords& records, int64_t bump,

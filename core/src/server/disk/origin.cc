@@ -145,7 +145,7 @@ Status write_placeholder(FileSystem& files, const NodeOptions& node) {
   const std::string path = member_directory(node) + "/" + std::string(kIdentity);
   if (is_file(files, path)) return {};
   return replace_file(files, path, [](const std::string&, File& file) {
-    return file.append(mvcc::bytes_of("This member's data is in the directory 'quorate'.\n"));
+    return file.append(as_bytes("This member's data is in the directory 'quorate'.\n"));
   });
 }
 

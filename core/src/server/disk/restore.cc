@@ -142,8 +142,7 @@ Status make_standby(uint64_t bump, const backup::Database& database, backup::Sta
       server::encode(server::StandbyState{.role = server::StandbyRole::kFollowing});
   return database.bolt().for_each(backup::kKeyBucket, [&](std::string_view key, std::string_view value) {
     mvcc::Revision revision;
-    if (bool is_delete = false;
-        value.empty() && mvcc::parse_record_key(mvcc::bytes_of(key), &revision, &is_delete))
+    if (bool is_delete = false; value.empty() && mvcc::parse_record_key(as_bytes(key), &revision, &is_delete))
       (*records)[std::string(server::kSourceBumpRecord)] = std::to_string(revision.main);
     return Status();
   });

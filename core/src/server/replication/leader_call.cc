@@ -1,5 +1,6 @@
 #include "server/replication/leader_call.h"
 
+#include "quorate/plugin/bytes.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -8,8 +9,6 @@ namespace {
 
 constexpr size_t kMaxEntries = 1u << 16;
 constexpr size_t kMaxText = 4096;
-
-std::string_view chars(const plugin::Buffer& b) { return {b.chars(), b.size()}; }
 
 }  // namespace
 
@@ -20,13 +19,13 @@ plugin::Buffer encode(const ProposeCall& call) {
   out.varint_field(1, call.term.value);
   out.varint_field(2, call.first_request);
   out.varint_field(4, call.applied.value);
-  for (const plugin::Buffer& entry : call.entries) out.message_field(3, chars(entry));
+  for (const plugin::Buffer& entry : call.entries) out.message_field(3, as_text(entry));
   return out.take();
 }
 
 bool decode(const plugin::Buffer& from, ProposeCall* out) {
   *out = ProposeCall();
-  wire::FieldReader fields(chars(from));
+  wire::FieldReader fields(as_text(from));
   while (fields.next()) {
     if (fields.number() == 1 && fields.is_varint()) out->term = Term(fields.varint());
     if (fields.number() == 2 && fields.is_varint()) out->first_request = fields.varint();
@@ -51,7 +50,7 @@ plugin::Buffer encode(const AskCall& call) {
 bool decode(const plugin::Buffer& from, AskCall* out) {
   *out = AskCall();
   uint64_t question = 0;
-  wire::FieldReader fields(chars(from));
+  wire::FieldReader fields(as_text(from));
   while (fields.next()) {
     if (fields.number() == 1 && fields.is_varint()) question = fields.varint();
     if (fields.number() == 2 && fields.is_varint()) out->number = fields.varint();
@@ -75,7 +74,7 @@ plugin::Buffer encode(const LeaderAnswer& answer) {
 
 bool decode(const plugin::Buffer& from, LeaderAnswer* out) {
   *out = LeaderAnswer();
-  wire::FieldReader fields(chars(from));
+  wire::FieldReader fields(as_text(from));
   while (fields.next()) {
     if (fields.number() == 3 && fields.is_bytes()) {
       if (fields.bytes().size() > kMaxText) return false;

@@ -6,6 +6,7 @@
 
 #include "api/messages.h"
 #include "auth/identity.h"
+#include "quorate/plugin/bytes.h"
 #include "server/state/entry.h"
 #include "server/state/entry_kinds.h"
 #include "server/state/txn.h"
@@ -18,8 +19,6 @@ namespace quorate::server {
 namespace {
 
 using api::MethodId;
-
-std::string_view view(const plugin::Buffer& buffer) { return {buffer.chars(), buffer.size()}; }
 
 // etcd's layout of a time, in UTC.
 std::string time_text(uint64_t unix_ns) {
@@ -56,7 +55,7 @@ struct ResponseFields {
 ResponseFields look(const Answer* response, uint32_t counted, uint32_t valued) {
   ResponseFields out;
   if (response == nullptr) return out;
-  wire::FieldReader fields(view(response->bytes));
+  wire::FieldReader fields(as_text(response->bytes));
   while (fields.next()) {
     if (fields.number() == counted) ++out.count;
     if (fields.number() == valued && fields.is_varint()) out.value = static_cast<int64_t>(fields.varint());
@@ -66,7 +65,7 @@ ResponseFields look(const Answer* response, uint32_t counted, uint32_t valued) {
 
 // How many operations a transaction had in the branch that was taken, and their size.
 void measure_branch(const plugin::Buffer& request, bool succeeded, int64_t* count, int64_t* size) {
-  wire::FieldReader fields(view(request));
+  wire::FieldReader fields(as_text(request));
   while (fields.next()) {
     if (fields.number() != (succeeded ? 2u : 3u) || !fields.is_bytes()) continue;
     ++*count;
@@ -118,21 +117,21 @@ void SlowLog::slow_unary(const TimedCall& call) {
   std::string content;
   switch (call.method.id) {
     case MethodId::kKVRange:
-      content = summary<api::RangeRequest>(view(request));
+      content = summary<api::RangeRequest>(as_text(request));
       response_count = look(response, 2, 4).value;
       break;
     case MethodId::kKVPut:
-      content = summary<api::PutRequest>(view(request));
+      content = summary<api::PutRequest>(as_text(request));
       request_count = 1;
       break;
     case MethodId::kKVDeleteRange:
-      content = summary<api::DeleteRangeRequest>(view(request));
+      content = summary<api::DeleteRangeRequest>(as_text(request));
       response_count = look(response, 3, 2).value;
       break;
     case MethodId::kKVTxn:
       request_size = 0;
       if (response == nullptr) break;
-      content = summary<api::TxnRequest>(view(request));
+      content = summary<api::TxnRequest>(as_text(request));
       measure_branch(request, look(response, 3, 2).value != 0, &request_count, &request_size);
       break;
     default:
@@ -160,14 +159,14 @@ void SlowLog::slow_read(const TimedCall& call) {
   auto size = [&] { return " size:" + std::to_string(response->size); };
   if (call.method.id == MethodId::kKVRange) {
     const int64_t count = look(response, 2, 4).count + (response == nullptr ? 0 : response->records);
-    read_took_too_long(call, "read-only range ", summary<api::RangeRequest>(view(request)),
+    read_took_too_long(call, "read-only range ", summary<api::RangeRequest>(as_text(request)),
                        response == nullptr ? "" : "range_response_count:" + std::to_string(count) + size());
   } else if (call.method.id == MethodId::kKVTxn) {
     // A request that failed may have been refused for the memory that its decoding takes.
     constexpr size_t kMaxDecodedIfFailed = 256u << 10;
     wire::Arena arena(response == nullptr ? kMaxDecodedIfFailed : wire::Arena::kDefaultLimit);
     api::TxnRequest txn;
-    if (wire::decode(&txn, view(request), arena) != wire::DecodeError::kNone || !is_read_only(txn)) return;
+    if (wire::decode(&txn, as_text(request), arena) != wire::DecodeError::kNone || !is_read_only(txn)) return;
     const size_t count = look(response, 3, 2).value != 0 ? txn.success.size() : txn.failure.size();
     read_took_too_long(call, "read-only txn ", wire::to_text(txn, {.sizes_only = true}),
                        response == nullptr ? "" : "responses:" + std::to_string(count) + size());

@@ -40,7 +40,7 @@ class MetaRecords final : public plugin::ReadSink {
       status = Status(Code::kCorruption, "a meta record fails its checksum");
       return 0;
     }
-    records.emplace_back(mvcc::chars_of(key).substr(1), mvcc::chars_of(record));
+    records.emplace_back(as_text(key).substr(1), as_text(record));
     return 1;
   }
   Status status;
@@ -56,8 +56,8 @@ Status read_members(plugin::ReadView* view, Membership* members) {
     ++end.back();
     plugin::ScanOptions options;
     options.keyspace = mvcc::kMetaKeyspace;
-    options.begin = mvcc::bytes_of(begin);
-    options.end = mvcc::bytes_of(end);
+    options.begin = as_bytes(begin);
+    options.end = as_bytes(end);
     Status status = view->scan(options, &sink);
     if (!sink.status.ok()) return sink.status;
     if (!status.ok()) return status;

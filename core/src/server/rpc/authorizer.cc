@@ -6,6 +6,7 @@
 
 #include "api/ranges.h"
 #include "auth/tokens.h"
+#include "quorate/plugin/bytes.h"
 #include "server/rpc/audit.h"
 #include "server/rpc/relay.h"
 #include "server/rpc/request_limits.h"
@@ -23,8 +24,6 @@ std::string_view token_of(const Call& call) {
   return call.caller().credentials ? std::string_view(call.caller().credentials->token) : std::string_view();
 }
 
-std::string_view text_of(const plugin::Buffer& bytes) { return {bytes.chars(), bytes.size()}; }
-
 // For a log line or an error text.
 std::string_view clipped(std::string_view text) { return text.substr(0, 512); }
 
@@ -34,7 +33,7 @@ struct Expanded {
       : Expanded(options, call, call.method_id(), request) {}
   Expanded(const NodeOptions& options, const Call& call, api::MethodId method, const plugin::Buffer& request)
       : arena(max_decoded_bytes(options, call.caller())),
-        error(auth::expand(method, text_of(request), arena, &access)) {}
+        error(auth::expand(method, as_text(request), arena, &access)) {}
   wire::Arena arena;
   auth::Access access;
   const wire::DecodeError error;
@@ -238,7 +237,7 @@ void Authorizer::conclude(Pending& pending, const auth::Access& access, Denial d
   if (!denial && parts_.state.auth.enabled()) denial = ask_plugins(call, call.method_id(), access);
   if (denial && !pending.token_denial && *denial == api::rpc_error(Error::kInvalidAuthToken))
     warn(call, "refused an auth token", "it is unknown or has expired, or its user's password was changed");
-  if (denial || pending.audits_allowed) audit(call, text_of(pending.request), access, denial);
+  if (denial || pending.audits_allowed) audit(call, as_text(pending.request), access, denial);
   if (!denial && pending.is_admission && pending.audits_allowed) expect_result(call, access);
   if (!denial && pending.is_admission) call.context().recheck().on_allowed(call);
   pending.done({std::move(denial)});
@@ -425,13 +424,13 @@ bool Authorizer::awaits_role_edit(const Call& call, std::string_view key, std::s
 Authorizer::Denial Authorizer::check_lock(UnaryCall& call) {
   wire::Arena arena;
   api::LockRequest request;  // a CampaignRequest begins with the same fields
-  if (wire::decode(&request, text_of(call.message()), arena) != wire::DecodeError::kNone) return std::nullopt;
+  if (wire::decode(&request, as_text(call.message()), arena) != wire::DecodeError::kNone) return std::nullopt;
   const std::string prefix = std::string(request.name) + "/", end = api::prefix_end(prefix);
   const auth::Access access{.level = auth::Level::kUser, .keys = {{prefix, end, true}}};
   // As at its admission, and at the write of its key.
   Denial denial = ask_plugins(call, call.method_id(), {});
   if (!denial) denial = ask_plugins(call, api::MethodId::kKVTxn, access);
-  if (denial) audit(call, text_of(call.message()), access, denial);
+  if (denial) audit(call, as_text(call.message()), access, denial);
   return denial;
 }
 
@@ -461,7 +460,7 @@ void Authorizer::on_failed(const Call& call, const plugin::Buffer& request, cons
   for (const Error denial :
        {Error::kPermissionDenied, Error::kUserEmpty, Error::kUserNotFound, Error::kInvalidAuthToken}) {
     if (error == api::rpc_error(denial))
-      audit(call, text_of(request), Expanded(parts_.env.options, call, request).access, error);
+      audit(call, as_text(request), Expanded(parts_.env.options, call, request).access, error);
   }
 }
 

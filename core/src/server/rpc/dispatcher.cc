@@ -1,6 +1,7 @@
 #include "server/rpc/dispatcher.h"
 
 #include "peer/methods.h"
+#include "quorate/plugin/bytes.h"
 #include "server/rpc/relay.h"
 #include "server/rpc/service_context.h"
 #include "wire/primitive.h"
@@ -19,12 +20,10 @@ bool may_call(const api::Method& method, Caller::Origin origin, plugin::ServerWr
          writer.query(api::kV2CallerId) != nullptr;
 }
 
-std::string_view text_of(plugin::ByteView bytes) { return {bytes.chars(), bytes.size}; }
-
 std::string_view api_version_of(const plugin::CallInfo& info) {
   for (const plugin::Header& header : info.metadata) {
-    if (text_of(header.name) == "client-api-version" && wire::valid_utf8(text_of(header.value)))
-      return text_of(header.value);
+    if (as_text(header.name) == "client-api-version" && wire::valid_utf8(as_text(header.value)))
+      return as_text(header.value);
   }
   return {};
 }
@@ -35,12 +34,12 @@ Caller caller_of(const plugin::CallInfo& info) {
   if (info.connection != nullptr) {
     const plugin::ConnectionInfo& connection = info.connection->info();
     if (connection.role == plugin::ListenerRole::kPeer) return Caller(Caller::Origin::kPeer);
-    certificate_name = text_of(connection.principal);
+    certificate_name = as_text(connection.principal);
   }
   for (const plugin::Header& header : info.metadata) {
-    const std::string_view name = text_of(header.name);
-    if (name == "token" && token.empty()) token = text_of(header.value);
-    if (name == "authorization" && authorization.empty()) authorization = text_of(header.value);
+    const std::string_view name = as_text(header.name);
+    if (name == "token" && token.empty()) token = as_text(header.value);
+    if (name == "authorization" && authorization.empty()) authorization = as_text(header.value);
   }
   if (token.empty()) token = authorization;
   if (constexpr std::string_view kBearer = "Bearer "; token.starts_with(kBearer))
@@ -80,7 +79,7 @@ void Dispatcher::on_call(const plugin::CallInfo& info, plugin::ServerWriter* wri
 void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::ServerWriter* writer,
                        plugin::StreamReader** out) {
   const auto refuse = [&, origin = caller.origin](const api::RpcError& error) {
-    if (origin == Caller::Origin::kClient) parts_.env.metrics->rpc.on_refused(text_of(info.method), error);
+    if (origin == Caller::Origin::kClient) parts_.env.metrics->rpc.on_refused(as_text(info.method), error);
     writer->finish(static_cast<uint32_t>(error.grpc_code), {error.text.data(), error.text.size()}, {});
   };
   // A call whose deadline has as good as passed must have no effect, and the clock stands still during a loop
@@ -92,7 +91,7 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
   if (parts_.status.is_joining())
     return refuse({api::GrpcCode::kUnavailable, std::string(peer::kJoiningText)});
 
-  const std::string_view path = text_of(info.method);
+  const std::string_view path = as_text(info.method);
   const bool from_peer = caller.origin == Caller::Origin::kPeer;
   if (from_peer && path.starts_with(peer::kServicePrefix)) return parts_.cluster->on_call(info, writer, out);
   const api::Method* method = api::find_method(path);
@@ -115,7 +114,7 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
 std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, const api::Method* method,
                                                  bool from_peer) const {
   for (const plugin::Header& header : info.metadata) {
-    const std::string_view name = text_of(header.name), value = text_of(header.value);
+    const std::string_view name = as_text(header.name), value = as_text(header.value);
     if (name == "client-api-version" && !wire::valid_utf8(value))
       return api::rpc_error(api::Error::kInvalidClientAPIVersion);
     if (name != "hasleader" || value != "true") continue;

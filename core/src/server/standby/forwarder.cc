@@ -1,5 +1,6 @@
 #include "server/standby/forwarder.h"
 
+#include "quorate/plugin/bytes.h"
 #include "server/rpc/request_limits.h"
 #include "server/standby/queries.h"
 #include "wire/reader.h"
@@ -16,8 +17,6 @@ constexpr uint64_t kRetryNs = 50 * kMillisecond;
 constexpr int kMaxRefusals = 60;
 constexpr uint32_t kHeaderField = 1;
 
-std::string_view text_of(const plugin::Buffer& bytes) { return {bytes.chars(), bytes.size()}; }
-
 template <typename Message>
 bool parse(std::string_view bytes, wire::Arena& arena, Message* out) {
   return wire::decode(out, bytes, arena) == wire::DecodeError::kNone;
@@ -27,7 +26,7 @@ bool parse(std::string_view bytes, wire::Arena& arena, Message* out) {
 int64_t revision_of(const plugin::Buffer& response) {
   wire::Arena arena;
   api::ResponseHeader header;
-  wire::FieldReader field(text_of(response));
+  wire::FieldReader field(as_text(response));
   while (field.next()) {
     if (field.number() == kHeaderField && (!field.is_bytes() || !parse(field.bytes(), arena, &header)))
       return 0;
@@ -178,7 +177,7 @@ void Forwarder::ask_revision() {
 bool Forwarder::involves_leases(const UnaryCall& call) const {
   wire::Arena arena(max_decoded_bytes(parts_.env.options, call.caller()));
   auth::Access access;
-  return auth::expand(call.method().id, text_of(call.message()), arena, &access) !=
+  return auth::expand(call.method().id, as_text(call.message()), arena, &access) !=
              wire::DecodeError::kNone ||
          !access.leases.empty();
 }
@@ -259,7 +258,7 @@ Failure Forwarder::denial_by(const auth::AuthStore& newer, const UnaryCall& call
     return api::rpc_error(api::Error::kInvalidAuthToken);
   wire::Arena arena(max_decoded_bytes(parts_.env.options, call.caller()));
   auth::Access access;
-  const wire::DecodeError malformed = auth::expand(call.method().id, text_of(call.message()), arena, &access);
+  const wire::DecodeError malformed = auth::expand(call.method().id, as_text(call.message()), arena, &access);
   if (malformed != wire::DecodeError::kNone) return api::undecodable_request(wire::text_of(malformed));
   const std::optional<api::Error> error = auth::check(newer, parts_.state.lessor, &identity, access);
   return error ? Failure(api::rpc_error(*error)) : std::nullopt;
@@ -302,10 +301,10 @@ void Forwarder::copy_and_reply(const Shared& forward, int64_t revision, const pl
   wire::Arena arena;
   backup::ChangeBatch batch{.end = {revision}};
   if (api::LeaseGrantResponse grant;
-      call.method().id == MethodId::kLeaseGrant && parse(text_of(response), arena, &grant))
+      call.method().id == MethodId::kLeaseGrant && parse(as_text(response), arena, &grant))
     batch.granted.push_back({grant.ID, grant.TTL});
   if (api::CompactionRequest compaction;
-      call.method().id == MethodId::kKVCompact && parse(text_of(call.message()), arena, &compaction))
+      call.method().id == MethodId::kKVCompact && parse(as_text(call.message()), arena, &compaction))
     batch.compacted = compaction.revision;
   if ((batch.granted.empty() && batch.compacted == 0) || !state().follows())
     return reply(call, revision, response);
@@ -320,7 +319,7 @@ void Forwarder::copy_and_reply(const Shared& forward, int64_t revision, const pl
 void Forwarder::reply(UnaryCall& call, int64_t revision, const plugin::Buffer& response) {
   wire::Writer out(HeaderWriter::kMaxSize + response.size());
   context_.header().write(out, revision, context_.term());
-  for (wire::FieldReader field(text_of(response)); field.next();) {
+  for (wire::FieldReader field(as_text(response)); field.next();) {
     if (field.number() != kHeaderField) out.append(field.raw());
   }
   call.reply(out.take());

@@ -5,6 +5,7 @@
 
 #include "api/ids.h"
 #include "api/messages_standby.h"
+#include "quorate/plugin/bytes.h"
 
 namespace quorate::server::standby {
 namespace {
@@ -14,8 +15,6 @@ using api::MethodId;
 using plugin::Ref;
 
 constexpr int kMaxLogins = 3;  // for one call
-
-plugin::ByteView view(std::string_view text) { return {text.data(), text.size()}; }
 
 bool needs_login(const api::RpcError& error) {
   return error == api::rpc_error(Error::kInvalidAuthToken) || error == api::rpc_error(Error::kUserEmpty) ||
@@ -299,11 +298,11 @@ bool SourceClient::send(SourceCall& call) {
   const MethodId method = call.options_.method;
   std::array<plugin::Header, 2> metadata;
   size_t count = 0;
-  if (!token_.empty()) metadata[count++] = {view("token"), view(token_)};
+  if (!token_.empty()) metadata[count++] = {as_bytes("token"), as_bytes(token_)};
   // A member without a leader then ends the watch, which would otherwise fall silent.
-  if (method == MethodId::kWatch) metadata[count++] = {view("hasleader"), view("true")};
+  if (method == MethodId::kWatch) metadata[count++] = {as_bytes("hasleader"), as_bytes("true")};
   plugin::CallInfo info;
-  info.method = view(api::method(method).path);
+  info.method = as_bytes(api::method(method).path);
   info.metadata = {metadata.data(), count};
   info.deadline_ns = call.options_.deadline_ns;
   if (!connection_->session()->open_call(info, &call, call.writer_.out()).ok()) return false;

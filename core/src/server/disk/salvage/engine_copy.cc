@@ -19,8 +19,7 @@ class OpenStore final : private plugin::StorageEvents {
   Status open(const EngineChoice& engine, const std::string& directory, bool read_only) {
     std::vector<plugin::Option> options;
     options.reserve(engine.options.size());
-    for (const auto& [name, value] : engine.options)
-      options.push_back({mvcc::bytes_of(name), mvcc::bytes_of(value)});
+    for (const auto& [name, value] : engine.options) options.push_back({as_bytes(name), as_bytes(value)});
     const plugin::OpenInfo info{.directory = directory.c_str(),
                                 .keyspaces = mvcc::kKeyspaces,
                                 .read_only = read_only ? 1U : 0U,

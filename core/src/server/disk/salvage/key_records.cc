@@ -10,7 +10,6 @@
 namespace quorate::server::salvage {
 namespace {
 
-using mvcc::bytes_of;
 using mvcc::kRecordsKeyspace;
 using mvcc::Tally;
 
@@ -19,10 +18,8 @@ struct RecordId {
   mvcc::Revision revision;
   bool is_tombstone = false;
 
-  bool parse(std::string_view key) { return mvcc::parse_record_key(bytes_of(key), &revision, &is_tombstone); }
-  std::string key() const {
-    return std::string(mvcc::chars_of(mvcc::RecordKey(revision, is_tombstone).view()));
-  }
+  bool parse(std::string_view key) { return mvcc::parse_record_key(as_bytes(key), &revision, &is_tombstone); }
+  std::string key() const { return std::string(as_text(mvcc::RecordKey(revision, is_tombstone).view())); }
   Tally tally() const { return mvcc::tally_of(revision, is_tombstone); }
   auto operator<=>(const RecordId&) const = default;
 };
@@ -76,7 +73,7 @@ class RecordCopier {
     RecordId id;
     plugin::ByteView record;
     mvcc::KeyValueView kv;
-    if (!id.parse(key) || !mvcc::open_record(bytes_of(key), bytes_of(stored), &record) ||
+    if (!id.parse(key) || !mvcc::open_record(as_bytes(key), as_bytes(stored), &record) ||
         !mvcc::decode(record, &kv) || kv.key.empty() || (!id.is_tombstone && kv.mod != id.revision.main))
       return false;
     add(id, kv).has_record = true;
@@ -92,7 +89,7 @@ class RecordCopier {
                  RecordId id;
                  mvcc::KeyValueView kv;
                  uint32_t size = 0;
-                 if (!id.parse(key) || !mvcc::open_index_record(bytes_of(key), bytes_of(stored), &kv, &size))
+                 if (!id.parse(key) || !mvcc::open_index_record(as_bytes(key), as_bytes(stored), &kv, &size))
                    return false;
                  add(id, kv).has_index_record = true;
                  return true;
@@ -101,7 +98,7 @@ class RecordCopier {
       if (version.has_record) continue;
       if (id.is_tombstone)  // it holds nothing but the key
         to_.put(kRecordsKeyspace, id.key(),
-                with_checksum(id.key(), mvcc::chars_of(mvcc::encode({.key = *version.key}).view())));
+                with_checksum(id.key(), as_text(mvcc::encode({.key = *version.key}).view())));
       else
         from_.get(kRecordsKeyspace, id.key(), copy_);
     }

@@ -25,8 +25,7 @@ bool reduce_to(const mvcc::Tally& expected, MetaRecords* records) {
   for (const auto& [name, record] : *records) {
     const std::string key = meta_key(name);
     names.push_back(name);
-    surplus += tallies.emplace_back(
-        mvcc::tally_of_meta(mvcc::bytes_of(key), mvcc::bytes_of(with_checksum(key, record))));
+    surplus += tallies.emplace_back(mvcc::tally_of_meta(as_bytes(key), as_bytes(with_checksum(key, record))));
   }
   surplus -= expected;
   const auto found = find_surplus(tallies, surplus);
@@ -82,8 +81,8 @@ void copy_meta_records(const mvcc::State& state, const std::set<int64_t>& leases
   MetaRecords records;
   const Visitor take = [&](std::string_view key, std::string_view stored) {
     plugin::ByteView record;
-    if (key.empty() || !mvcc::open_record(mvcc::bytes_of(key), mvcc::bytes_of(stored), &record)) return false;
-    records.emplace(key.substr(1), mvcc::chars_of(record));
+    if (key.empty() || !mvcc::open_record(as_bytes(key), as_bytes(stored), &record)) return false;
+    records.emplace(key.substr(1), as_text(record));
     return true;
   };
   const std::vector<Gap> gaps =

@@ -14,7 +14,7 @@ using plugin::Status;
 struct VisitorSink final : plugin::ReadSink {
   explicit VisitorSink(const Visitor& visitor) : visit(visitor) {}
   uint32_t entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView value) noexcept override {
-    result = visit(mvcc::chars_of(key), mvcc::chars_of(value));
+    result = visit(as_text(key), as_text(value));
     return result ? 1 : 0;
   }
   const Visitor& visit;
@@ -36,14 +36,14 @@ Status Reader::read(const std::function<Status(plugin::ReadView&)>& call) {
 Reader::Found Reader::get(uint32_t keyspace, std::string_view key, const Visitor& visit) {
   VisitorSink sink(visit);
   const Status status =
-      read([&](plugin::ReadView& view) { return view.get(keyspace, mvcc::bytes_of(key), &sink); });
+      read([&](plugin::ReadView& view) { return view.get(keyspace, as_bytes(key), &sink); });
   if (status.code() == Code::kNotFound) return Found::kAbsent;
   return sink.result ? Found::kIntact : Found::kDamaged;
 }
 
 Status Reader::scan_from(plugin::ScanOptions range, std::string_view begin, const Visitor& wants_more) {
-  if (begin >= mvcc::chars_of(range.end)) return {};
-  range.begin = mvcc::bytes_of(begin);
+  if (begin >= as_text(range.end)) return {};
+  range.begin = as_bytes(begin);
   VisitorSink sink(wants_more);
   return read([&](plugin::ReadView& view) { return view.scan(range, &sink); });
 }
@@ -52,7 +52,7 @@ std::vector<Gap> Reader::scan(uint32_t keyspace, std::string_view begin, std::st
                               const Visitor& visit) {
   plugin::ScanOptions range;
   range.keyspace = keyspace;
-  range.end = mvcc::bytes_of(end);
+  range.end = as_bytes(end);
   std::vector<Gap> gaps;
   std::string last_intact(begin), last_seen;
   bool is_in_gap = false;
@@ -97,7 +97,7 @@ std::string Reader::next_readable(const plugin::ScanOptions& range, std::string 
     }
     return key;
   }
-  return std::string(mvcc::chars_of(range.end));
+  return std::string(as_text(range.end));
 }
 
 }  // namespace quorate::server::salvage

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "mvcc/records.h"
+#include "quorate/plugin/bytes.h"
 #include "quorate/plugin/storage.h"
 
 namespace quorate::server::salvage {
@@ -13,7 +14,7 @@ namespace quorate::server::salvage {
 // A record as the engine stores it.
 inline std::string with_checksum(std::string_view key, std::string_view record) {
   std::string stored = std::string(record).append(mvcc::kChecksumSize, '\0');
-  mvcc::store_checksum(mvcc::record_checksum(mvcc::bytes_of(key), mvcc::bytes_of(record)),
+  mvcc::store_checksum(mvcc::record_checksum(as_bytes(key), as_bytes(record)),
                        reinterpret_cast<uint8_t*>(stored.data() + record.size()));
   return stored;
 }
@@ -42,7 +43,7 @@ class Writer {
  private:
   plugin::ByteView keep(std::string_view bytes) {
     batch_bytes_ += bytes.size();
-    return mvcc::bytes_of(kept_.emplace_back(bytes));
+    return as_bytes(kept_.emplace_back(bytes));
   }
   void add(const plugin::WriteOp& op) {
     constexpr size_t kBatchBytes = 1 << 20;
