@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 
+#include "base/strings.h"
 #include "libs/io/log/crash_report.h"
 #include "libs/loader/loader_file.h"
 #include "libs/loader/loader_origin.h"
@@ -44,12 +45,6 @@ std::vector<std::unique_ptr<Kept>>& kept() {
 
 bool is_sha256(const std::string& text) {
   return text.size() == 64 && text.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos;
-}
-
-std::string lower(std::string text) {
-  for (char& c : text)
-    if (c >= 'A' && c <= 'F') c = static_cast<char>(c - 'A' + 'a');
-  return text;
 }
 
 std::string sanitizer_text(const std::string& name) {
@@ -209,14 +204,14 @@ std::string describe_plugin(const DescriptorInfo& info, const std::string& sha25
                                                          {plugin::kCapVolatile, "volatile"},
                                                          {plugin::kCapOwnIo, "own-io"},
                                                          {plugin::kCapOwnsThreads, "owns-threads"}};
-  std::string capabilities;
-  auto add = [&](const char* name) { capabilities.append(capabilities.empty() ? "" : " ").append(name); };
+  std::vector<std::string> names;
   uint64_t unknown = info.capabilities;
   for (auto [bit, name] : kNames) {
-    if ((info.capabilities & bit) != 0) add(name);
+    if ((info.capabilities & bit) != 0) names.emplace_back(name);
     unknown &= ~bit;
   }
-  if (unknown != 0) add("unknown");
+  if (unknown != 0) names.emplace_back("unknown");
+  const std::string capabilities = join(names, " ");
   return "plugin: " + full_plugin_name(info.kind, info.name) + "\nversion: " + info.version +
          "\nabi: " + std::to_string(info.abi_major) + "." + std::to_string(info.abi_minor) +
          "\narchitecture: " + info.architecture +
@@ -246,8 +241,8 @@ Status Loader::load(const PluginRequest& request, const LoadedPlugin** out, size
     OpenFile copy;
     status = copy_sealed(path, next->file, &copy, &loaded.sha256);
     if (!status.ok()) return status;
-    if (loaded.sha256 != lower(request.sha256))
-      return refuse(Refusal::kWrongSha256, path, {loaded.sha256, lower(request.sha256)});
+    if (loaded.sha256 != lower_case(request.sha256))
+      return refuse(Refusal::kWrongSha256, path, {loaded.sha256, lower_case(request.sha256)});
     next->file = std::move(copy);
   } else if (std::getenv("QUORATE_PLUGINS_IN_PLACE") == nullptr) {
     prefer_sealed_copy(path, &next->file);

@@ -51,7 +51,7 @@ void note_adjusted(Config* config, const char* name, uint64_t used) {
 
 // As the scripts of Bitnami's image read a boolean.
 bool is_yes(std::string value) {
-  std::ranges::transform(value, value.begin(), [](unsigned char c) { return std::tolower(c); });
+  value = lower_case(value);
   const std::string_view word = plugin::trim_blanks(value);
   return word == "yes" || word == "true" || word == "1";
 }

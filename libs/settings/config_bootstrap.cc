@@ -20,9 +20,7 @@ std::string cluster_text(const Members& members) {
   for (const auto& [name, urls] : members)
     for (const Url& url : urls) pairs.push_back(name + "=" + url.text);
   std::sort(pairs.begin(), pairs.end());
-  std::string text;
-  for (const std::string& pair : pairs) text += (text.empty() ? "" : ",") + pair;
-  return text;
+  return join(pairs, ",");
 }
 
 Status check_urls(const Config& config) {

@@ -5,17 +5,11 @@ namespace quorate::host {
 
 namespace {
 
-std::string joined(const std::vector<std::string>& parts) {
-  std::string text;
-  for (const std::string& part : parts) text += (text.empty() ? "" : ",") + part;
-  return text;
-}
-
 std::string members(const Config& config) {
   std::vector<std::string> parts;
   for (const auto& [name, urls] : config.node.initial_cluster)
     for (const std::string& url : urls) parts.emplace_back(name).append("=").append(url);
-  return joined(parts);
+  return join_list(parts);
 }
 
 // A number alone is one of hours.
@@ -33,7 +27,7 @@ std::string log_outputs(const Config& config) {
   std::vector<std::string> outputs = config.log.outputs;
   for (std::string& output : outputs)
     if (output == "default") output = "stderr";
-  return joined(outputs);
+  return join_list(outputs);
 }
 
 // As it was written, unless another one takes effect.
@@ -55,10 +49,10 @@ constexpr Effect kEffects[] = {
      [](const Config& c) {
        return c.node.wal_directory.empty() ? c.node.data_directory + "/member/wal" : c.node.wal_directory;
      }},
-    {"listen-peer-urls", [](const Config& c) { return joined(texts_of(c.listen_peer)); }},
-    {"listen-client-urls", [](const Config& c) { return joined(texts_of(c.listen_client)); }},
-    {"initial-advertise-peer-urls", [](const Config& c) { return joined(c.node.peer_urls); }},
-    {"advertise-client-urls", [](const Config& c) { return joined(c.node.client_urls); }},
+    {"listen-peer-urls", [](const Config& c) { return join_list(texts_of(c.listen_peer)); }},
+    {"listen-client-urls", [](const Config& c) { return join_list(texts_of(c.listen_client)); }},
+    {"initial-advertise-peer-urls", [](const Config& c) { return join_list(c.node.peer_urls); }},
+    {"advertise-client-urls", [](const Config& c) { return join_list(c.node.client_urls); }},
     {"initial-cluster", members},
     {"quota-backend-bytes",
      [](const Config& c) {

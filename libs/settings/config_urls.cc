@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/strings.h"
 #include "libs/io/address/address.h"
 #include "libs/settings/flags_values.h"
 #include "wire/primitive.h"
@@ -72,7 +73,7 @@ Status parse_url(std::string_view given, Url* out, bool is_only_published) {
   if (!wire::valid_utf8(text)) return invalid("a URL must be UTF-8: " + in_quotes(text));
   size_t colon = text.find(':');
   if (colon != std::string_view::npos) out->scheme = text.substr(0, colon);
-  for (char& c : out->scheme) c = static_cast<char>(std::tolower(c));
+  out->scheme = lower_case(out->scheme);
   bool is_known = out->scheme == "http" || out->scheme == "https" || out->is_unix();
   if (!is_known) return invalid("URL scheme must be http, https, unix, or unixs: " + out->text);
   std::string_view rest = text.substr(colon + 1);

@@ -26,11 +26,6 @@ std::string place(const std::string& file, const YAML::Mark& mark) {
   return mark.is_null() ? file : file + ":" + std::to_string(mark.line + 1);
 }
 
-std::string lower_case(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return text;
-}
-
 // etcd ignores unknown keys. Ignoring one of these could leave a port open that the operator believes is
 // protected.
 bool looks_like_security(const std::string& key) {
@@ -341,7 +336,7 @@ Status check_lines(const std::string& text, const std::string& file) {
   size_t number = 0;
   int64_t open_brackets = 0;  // inside [] and {}, as in JSON, tabs are allowed
   bool is_first = true;
-  for (const std::string& whole : split_list(text.substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0), '\n')) {
+  for (const std::string& whole : split(text.substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0), '\n')) {
     ++number;
     std::string_view line = trimmed(whole);
     if (line.empty() || line[0] == '#') continue;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/strings.h"
 #include "quorate/plugin/options.h"
 
 namespace quorate::host {
@@ -64,15 +65,10 @@ std::string shown(const FlagRow& row, const std::string& value) {
 }
 
 std::string nearest(std::string_view word, const std::vector<std::string>& known) {
-  const auto lower = [](std::string_view text) {
-    std::string out(text);
-    for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    return out;
-  };
   std::string best;
   size_t least = word.size() / 2 + 1;  // farther than half of the word is no likeness
   for (const std::string& k : known) {
-    if (size_t d = plugin::OptionTable::distance(lower(word), lower(k)); d < least) {
+    if (size_t d = plugin::OptionTable::distance(lower_case(word), lower_case(k)); d < least) {
       least = d;
       best = k;
     }

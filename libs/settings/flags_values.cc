@@ -76,29 +76,9 @@ std::optional<int64_t> parse_duration(std::string_view text) {
   return negative ? -static_cast<int64_t>(*ns) : static_cast<int64_t>(*ns);
 }
 
-std::vector<std::string> split_list(std::string_view text, char separator) {
-  std::vector<std::string> parts;
-  if (text.empty()) return parts;
-  for (size_t begin = 0;;) {
-    size_t end = text.find(separator, begin);
-    parts.emplace_back(text.substr(begin, end - begin));
-    if (end == std::string_view::npos) return parts;
-    begin = end + 1;
-  }
-}
-
-std::string join_list(const std::vector<std::string>& items) {
-  std::string text;
-  for (const std::string& item : items)
-    if (!item.empty()) text.append(text.empty() ? "" : ",").append(item);
-  return text;
-}
-
-std::string_view trimmed(std::string_view text) {
-  constexpr char kBlanks[] = " \t\r\n";
-  size_t begin = text.find_first_not_of(kBlanks);
-  if (begin == std::string_view::npos) return {};
-  return text.substr(begin, text.find_last_not_of(kBlanks) - begin + 1);
+std::string join_list(std::vector<std::string> items) {
+  std::erase(items, "");
+  return join(items, ",");
 }
 
 std::string in_quotes(std::string_view text) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/strings.h"
 #include "libs/settings/flags.h"
 #include "quorate/plugin/base.h"
 
@@ -49,9 +50,8 @@ std::optional<bool> parse_bool(std::string_view text);
 std::optional<uint64_t> parse_unsigned(std::string_view text);
 std::optional<int64_t> parse_signed(std::string_view text);
 std::optional<int64_t> parse_duration(std::string_view text);  // nanoseconds
-std::vector<std::string> split_list(std::string_view text, char separator = ',');
-std::string join_list(const std::vector<std::string>& items);  // with commas, without the empty items
-std::string_view trimmed(std::string_view text);               // without the blanks around it
+inline std::vector<std::string> split_list(std::string_view text) { return split(text, ','); }
+std::string join_list(std::vector<std::string> items);  // with commas, without the empty items
 // `text` in double quotes, control characters escaped: for messages.
 std::string in_quotes(std::string_view text);
 

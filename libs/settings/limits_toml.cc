@@ -277,7 +277,7 @@ Status check_dots(const std::string& text, const std::string& file) {
   constexpr ptrdiff_t kMaxDots = 32;
   size_t number = 0;
   const size_t begin = text.starts_with("\xef\xbb\xbf") ? 3 : 0;  // a byte order mark
-  for (const std::string& line : split_list(with_unix_line_ends(text.substr(begin)), '\n')) {
+  for (const std::string& line : split(with_unix_line_ends(text.substr(begin)), '\n')) {
     ++number;
     if (!trimmed(line).starts_with('#') && std::ranges::count(line, '.') > kMaxDots)
       return {plugin::Code::kInvalid, file + ":" + std::to_string(number) + ": has more than " +

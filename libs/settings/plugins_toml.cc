@@ -6,6 +6,7 @@
 #include <set>
 #include <sstream>
 
+#include "base/strings.h"
 #include "libs/settings/config_file.h"
 #include "libs/settings/flags_values.h"
 #include "libs/settings/toml_reader.h"
@@ -49,7 +50,7 @@ std::string list_advice(const std::string& section) {
 }
 
 std::string spelling_advice(Kind kind, std::string given) {
-  for (char& c : given) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  given = lower_case(given);
   Kind other{};
   std::string name;
   const bool has_kind = split_plugin_name(given, &other, &name);

@@ -3,6 +3,7 @@
 #include <cctype>
 #include <filesystem>
 
+#include "base/strings.h"
 #include "libs/settings/config.h"
 #include "libs/settings/config_auth.h"
 
@@ -82,7 +83,7 @@ Status check_prefixes(const Environment& environment, const FlagValues& values) 
 void warn_of_near_misses(const Environment& environment, Config* config) {
   for (const auto& [name, value] : environment) {
     std::string bare = name;
-    for (char& c : bare) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+    bare = upper_case(bare);
     if (bare.starts_with("ETCD_") || bare.starts_with("QUORATE_")) bare.erase(0, bare.find('_') + 1);
     if (value.empty() || bare == "VERSION") continue;
     for (const std::string& meant : {"ETCD_" + bare, "QUORATE_" + bare}) {

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <map>
 
+#include "base/strings.h"
 #include "libs/settings/flags_values.h"
 
 namespace quorate::host {
@@ -39,7 +40,7 @@ std::optional<std::vector<std::string>> parse_srv_response(const std::string& re
       return std::nullopt;
     // Members compute their ids from the URLs, and name servers need not agree on the case.
     std::string host = name;
-    for (char& c : host) c = static_cast<char>(tolower(static_cast<unsigned char>(c)));
+    host = lower_case(host);
     // The target "." says that the domain does not offer the service.
     if (!host.empty()) by_priority.emplace(ns_get16(data), host + ":" + std::to_string(ns_get16(data + 4)));
   }

@@ -16,7 +16,7 @@ namespace {
 
 std::vector<std::string> lines_of(const std::string& path) {
   std::string text;
-  return read_text_file(path, &text).ok() ? split_list(text, '\n') : std::vector<std::string>();
+  return read_text_file(path, &text).ok() ? split(text, '\n') : std::vector<std::string>();
 }
 
 bool lists(const std::string& list, const std::string& controller) {
@@ -37,14 +37,14 @@ std::string own_cgroup(const std::string& root, bool is_v2, const std::string& c
 // A word of the file's first line. 0: it is missing, or says that there is no limit ("max", "-1").
 uint64_t number_in(const std::string& path, size_t word = 0) {
   const std::vector<std::string> lines = lines_of(path);
-  const std::vector<std::string> words = split_list(lines.empty() ? "" : lines[0], ' ');
+  const std::vector<std::string> words = split(lines.empty() ? "" : lines[0], ' ');
   return word < words.size() ? parse_unsigned(words[word]).value_or(0) : 0;
 }
 
 // The number after `name` in a file of such lines, with or without a unit. 0: there is none.
 uint64_t number_after(const std::string& path, const std::string& name) {
   for (const std::string& line : lines_of(path)) {
-    std::vector<std::string> words = split_list(line, ' ');
+    std::vector<std::string> words = split(line, ' ');
     std::erase(words, "");
     if (words.size() > 1 && words[0] == name) return parse_unsigned(words[1]).value_or(0);
   }
@@ -60,7 +60,7 @@ uint64_t lowest_limit(const std::string& root, const std::string& controller,
   uint64_t limit = UINT64_MAX;
   for (const std::string& line : lines_of(root + "/proc/self/mountinfo")) {
     // ID PARENT DEVICE ROOT MOUNT_POINT OPTIONS [TAGS...] - TYPE SOURCE SUPER_OPTIONS
-    const std::vector<std::string> fields = split_list(line, ' ');
+    const std::vector<std::string> fields = split(line, ' ');
     if (fields.size() < 10) continue;
     const std::string& type = fields[fields.size() - 3];
     const bool is_v2 = type == "cgroup2";
@@ -121,7 +121,7 @@ AvailableMemory available_memory(const std::string& root) {
 std::string default_route_address() {
   std::string interface;
   for (const std::string& line : lines_of("/proc/net/route")) {
-    const std::vector<std::string> fields = split_list(line, '\t');  // 0: interface, 1: destination, 7: mask
+    const std::vector<std::string> fields = split(line, '\t');  // 0: interface, 1: destination, 7: mask
     if (interface.empty() && fields.size() > 7 && fields[1] == "00000000" && fields[7] == "00000000")
       interface = fields[0];
   }

@@ -37,7 +37,7 @@ size_t line_of_failure(const std::string& toml) {
 
 // If line `number` is `key = word` without quotes, how to write it, after "; ". Else empty.
 std::string quoting_advice(const std::string& toml, size_t number) {
-  const std::vector<std::string> lines = split_list(toml, '\n');
+  const std::vector<std::string> lines = split(toml, '\n');
   if (number == 0 || number > lines.size()) return {};
   const std::string_view line = std::string_view(lines[number - 1]).substr(0, lines[number - 1].find('#'));
   const size_t equals = line.find('=');

@@ -15,14 +15,14 @@ using command_line::Token;
 std::string scanned(const std::string& line, Style style = Style::kDoubleDash) {
   constexpr command_line::FlagSyntax kFlags[] = {{"out", true, 'o'}, {"all", false, 'a'}, {"all", true}};
   std::vector<std::string> parts;
-  for (const Token& token : command_line::scan(ctl::split(line, ' '), kFlags, style)) {
+  for (const Token& token : command_line::scan(quorate::split(line, ' '), kFlags, style)) {
     if (token.kind == Token::kOperand) parts.push_back(token.word + "@" + std::to_string(token.position));
     if (token.kind == Token::kFlag) parts.push_back(token.name + ":" + token.value);
     if (token.kind == Token::kUnknownFlag) parts.push_back("unknown:" + token.spelling());
     if (token.kind == Token::kMissingValue) parts.push_back("missing:" + token.name);
     if (token.kind == Token::kEndOfFlags) parts.emplace_back("end");
   }
-  return ctl::join(parts, " ");
+  return quorate::join(parts, " ");
 }
 
 TEST(CommandLine, SplitsFlagsAndOperands) {
@@ -44,7 +44,7 @@ TEST(CommandLine, SplitsFlagsAndOperands) {
 // value has reached its flag.
 void expect_errors(const char* program, const std::vector<std::pair<std::string, std::string>>& cases) {
   for (const auto& [line, error] : cases) {
-    std::vector<std::string> argv = ctl::split(line, ' ');
+    std::vector<std::string> argv = quorate::split(line, ' ');
     argv.insert(argv.begin(), std::string(QUORATE_BINARY_DIR "/bin/") + program);
     const Ended ended = run({argv, {}, {}});
     EXPECT_EQ(ended.code, 2) << line;

@@ -147,7 +147,7 @@ TEST(Parser, AbbreviationsOfEtcdctlKeepTheirMeaning) {
     return found == nullptr ? "" : std::string(ctl::last_word(*found));
   };
   for (const auto& [group, text] : groups) {
-    const std::vector<std::string> names = ctl::split(text, ' ');
+    const std::vector<std::string> names = quorate::split(text, ' ');
     for (const std::string& name : names) {
       for (std::string word = name; !word.empty(); word.pop_back()) {
         const auto matches =
@@ -164,7 +164,7 @@ TEST(Parser, EveryFlagMayStandBeforeEachWordOfItsCommand) {
   for (const ctl::Program* program : {&ctl::v3_program(), &ctl::v2::program()}) {
     for (const ctl::Command& command : program->commands) {
       if (!command.run) continue;
-      std::vector<std::string> plain = ctl::split(command.name, ' ');
+      std::vector<std::string> plain = quorate::split(command.name, ' ');
       const std::vector<std::string> operands(command.min_operands, "get");
       plain.insert(plain.end(), operands.begin(), operands.end());
       for (const ctl::Flag* flag : ctl::flags_of(*program, &command)) {
@@ -175,7 +175,7 @@ TEST(Parser, EveryFlagMayStandBeforeEachWordOfItsCommand) {
         for (size_t at = 0; at <= plain.size(); ++at) {
           std::vector<std::string> words = plain;
           words.insert(words.begin() + static_cast<ptrdiff_t>(at), typed.begin(), typed.end());
-          SCOPED_TRACE(ctl::join(words, " "));
+          SCOPED_TRACE(quorate::join(words, " "));
           const ctl::Arguments arguments = ctl::parse(*program, words);
           ASSERT_EQ(arguments.command, &command);
           EXPECT_EQ(arguments.operands, operands);
@@ -230,7 +230,7 @@ TEST(Help, EveryCommandHasAnExampleThatParses) {
   const ctl::Program& program = ctl::v3_program();
   for (const ctl::Command& command : program.commands) {
     EXPECT_PRED2(has, ctl::help_text(program, &command), "Examples:\n  ");
-    for (const std::string& example : ctl::split(command.examples, '\n')) {
+    for (const std::string& example : quorate::split(command.examples, '\n')) {
       std::string line = example.substr(example.find("quoratectl ") + strlen("quoratectl "));
       line.resize(std::min(line.find_first_of("<)"), line.size()));
       EXPECT_EQ(ctl::parse(program, shell_words(line)).command, &command) << example;

@@ -127,7 +127,7 @@ class Findings : public testing::Test {
     status::add_reports(reports_, &cluster);
     return cluster;
   }
-  std::string found() const { return ctl::join(findings_of(inspected(), kNow), " "); }
+  std::string found() const { return quorate::join(findings_of(inspected(), kNow), " "); }
   std::string text() const { return status::to_text(inspected(), status::find_problems(inspected(), kNow)); }
 
   status::Cluster cluster_{.id = 7};
@@ -226,7 +226,7 @@ json await_status(const std::string& endpoint, const std::string& kinds, const s
     output = json::parse(ended.out);
     std::vector<std::string> found;
     for (const json& finding : output["findings"]) found.push_back(finding["kind"]);
-    return ctl::join(found, " ") == kinds;
+    return quorate::join(found, " ") == kinds;
   });
   EXPECT_TRUE(is_found) << "expected \"" << kinds << "\": " << outcome(ended);
   EXPECT_EQ(ended.code, has(ended.out, R"("severity":"error")") ? 1 : 0);
@@ -242,7 +242,7 @@ std::string column(json& output, const char* field) {
   std::vector<std::string> values;
   for (json& member : output["members"])
     values.push_back(member[field].is_string() ? member[field].get<std::string>() : member[field].dump());
-  return ctl::join(values, " ");
+  return quorate::join(values, " ");
 }
 
 TEST(Status, ShowsAClusterFromOneEndpointWhileItsMembersFail) {

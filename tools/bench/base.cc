@@ -10,6 +10,8 @@
 #include <cstdio>
 #include <cstring>
 
+#include "base/strings.h"
+
 namespace quorate::bench {
 namespace {
 
@@ -57,12 +59,8 @@ std::string format(const char* pattern, ...) {
 }
 
 std::vector<std::string> split(std::string_view text, char separator) {
-  std::vector<std::string> parts;
-  for (size_t begin = 0; begin < text.size();) {
-    const size_t end = std::min(text.find(separator, begin), text.size());
-    if (end > begin) parts.emplace_back(text.substr(begin, end - begin));
-    begin = end + 1;
-  }
+  std::vector<std::string> parts = quorate::split(text, separator);
+  std::erase(parts, "");
   return parts;
 }
 

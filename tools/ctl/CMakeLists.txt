@@ -30,6 +30,7 @@ endif()
 target_link_options(quorate_ctl INTERFACE -Wl,--exclude-libs,libcrypto.a)
 
 add_executable(quoratectl main.cc)
+target_include_directories(quoratectl PRIVATE ${PROJECT_SOURCE_DIR}/core/src)
 # Loading gRPC's 48 shared libraries takes longer than most commands. Archives that come first replace them.
 # OpenSSL and the resolver stay shared, for the system's security updates. TSan's suppressions name shared libraries.
 find_library(QUORATE_STATIC_GRPC libgrpc++.a)

@@ -112,7 +112,7 @@ int confirm(const Context& context, std::string_view method, const Message& requ
 }
 
 std::string new_password(const Arguments& arguments, const std::string& user) {
-  if (!arguments.boolean("interactive")) return std::string(trim(read_line().value_or("")));
+  if (!arguments.boolean("interactive")) return std::string(trimmed(read_line().value_or("")));
   std::string password = read_password("Password of " + user + ": ");
   if (password.empty()) throw Failure(kBadArguments, "the password is empty");
   if (read_password("Repeat the password of " + user + ": ") != password)
@@ -509,8 +509,8 @@ int role_grant_permission(const Arguments& arguments) {
   pb::AuthRoleGrantPermissionRequest request;
   request.set_name(arguments.operands[0]);
   authpb::Permission& permission = *request.mutable_perm();
-  permission.set_permtype(static_cast<authpb::Permission::Type>(
-      choose("the permission", upper(arguments.operands[1]), {"READ", "WRITE", "READWRITE"}, kBadArguments)));
+  permission.set_permtype(static_cast<authpb::Permission::Type>(choose(
+      "the permission", upper_case(arguments.operands[1]), {"READ", "WRITE", "READWRITE"}, kBadArguments)));
   const client::KeyRange keys = permission_range(arguments, 2);
   permission.set_key(keys.key);
   permission.set_range_end(keys.end);

@@ -304,7 +304,7 @@ std::chrono::nanoseconds Arguments::duration(std::string_view flag) const {
 std::vector<std::string> Arguments::list(std::string_view flag) const {
   std::vector<std::string> items;
   for (const std::string& item : split(text(flag), ','))
-    if (!trim(item).empty()) items.emplace_back(trim(item));
+    if (!trimmed(item).empty()) items.emplace_back(trimmed(item));
   return items;
 }
 
@@ -328,12 +328,12 @@ int run_program(const Program& program, const std::vector<std::string>& words) {
 
 std::string suggestion(std::string_view word, const std::vector<std::string>& candidates) {
   constexpr size_t kMaxWord = 200;
-  const std::string typed = upper(word.substr(0, kMaxWord));
+  const std::string typed = upper_case(word.substr(0, kMaxWord));
   const size_t letters = typed.size() - std::min(typed.find_first_not_of('-'), typed.size());
   size_t best = letters / 3 + 2;  // exclusive
   std::vector<std::string> nearest;
   for (const std::string& candidate : candidates) {
-    const std::string name = upper(candidate);
+    const std::string name = upper_case(candidate);
     size_t distance = edit_distance(typed, name);
     if (letters > 0 && name.starts_with(typed))
       distance = 0;
@@ -386,7 +386,7 @@ std::vector<const Flag*> flags_of(const Program& program, const Command* command
 }
 
 std::string variable_of(const Program& program, const Flag& flag) {
-  std::string name = std::string(program.environment_prefix) + upper(flag.name);
+  std::string name = std::string(program.environment_prefix) + upper_case(flag.name);
   std::replace(name.begin(), name.end(), '-', '_');
   return name;
 }

@@ -54,9 +54,9 @@ std::string check_endpoint(const std::string& endpoint, int exit_code) {
     if (endpoint[slash - 1] == ':' || after > slash + 1) {
       scheme = endpoint.substr(0, after);
       address = endpoint.substr(after);
-      const char* meant = upper(word).find('S') != word.npos ? "https://" : "http://";
-      if (upper(word).starts_with('U')) meant = "unix://";
-      if (upper(scheme) != upper(meant)) throw invalid("unknown scheme", meant + address);
+      const char* meant = upper_case(word).find('S') != word.npos ? "https://" : "http://";
+      if (upper_case(word).starts_with('U')) meant = "unix://";
+      if (upper_case(scheme) != upper_case(meant)) throw invalid("unknown scheme", meant + address);
       scheme = meant;
     }
   }

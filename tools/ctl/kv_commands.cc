@@ -27,10 +27,10 @@ pb::RangeRequest range_request(const Arguments& arguments) {
   request.set_revision(revision_flag(arguments, "rev"));
   request.set_keys_only(arguments.boolean("keys-only"));
   request.set_count_only(arguments.boolean("count-only"));
-  if (const std::string target = upper(arguments.text("sort-by")); !target.empty())
+  if (const std::string target = upper_case(arguments.text("sort-by")); !target.empty())
     request.set_sort_target(static_cast<pb::RangeRequest::SortTarget>(
         choose("--sort-by", target, {"KEY", "VERSION", "CREATE", "MODIFY", "VALUE"})));
-  if (const std::string order = upper(arguments.text("order")); !order.empty()) {
+  if (const std::string order = upper_case(arguments.text("order")); !order.empty()) {
     // Keys are ascending anyway. Asking for it would make the server read past the limit.
     if (choose("--order", order, {"ASCEND", "DESCEND"}) == 1)
       request.set_sort_order(pb::RangeRequest::DESCEND);
@@ -90,11 +90,11 @@ pb::Compare parse_compare(std::string_view line) {
   constexpr char kForm[] = R"(expected a comparison such as value("key") = "text")";
   const size_t open = line.find('(');
   if (open == line.npos) throw Failure(kInvalidInput, kForm);
-  const std::string_view name = trim(line.substr(0, open));
-  std::string_view rest = trim(line.substr(open + 1));
+  const std::string_view name = trimmed(line.substr(0, open));
+  std::string_view rest = trimmed(line.substr(open + 1));
   const std::optional<std::string> key = take_quoted(&rest);
-  if (!key || !trim(rest).starts_with(')')) throw Failure(kInvalidInput, kForm);
-  rest = trim(rest).substr(1);
+  if (!key || !trimmed(rest).starts_with(')')) throw Failure(kInvalidInput, kForm);
+  rest = trimmed(rest).substr(1);
   const std::string_view relation = rest.substr(0, rest.find_first_of("\"`"));
   rest.remove_prefix(relation.size());
   const std::optional<std::string> operand = take_quoted(&rest);
@@ -103,7 +103,7 @@ pb::Compare parse_compare(std::string_view line) {
   pb::Compare compare;
   compare.set_key(*key);
   compare.set_result(static_cast<pb::Compare::CompareResult>(
-      choose("the operator", trim(relation), {"=", ">", "<", "!="}, kInvalidInput)));
+      choose("the operator", trimmed(relation), {"=", ">", "<", "!="}, kInvalidInput)));
   // In the order of the enum, long and short.
   const std::vector<std::string> targets = {"version", "create", "mod", "value", "lease",
                                             "ver",     "c",      "m",   "val"};
@@ -145,7 +145,7 @@ void read_section(const Arguments& arguments, const std::string& prompt,
   if (arguments.boolean("interactive")) print(prompt + ":\n");
   std::optional<std::string> line;
   try {
-    while ((line = read_line()) && !trim(*line).empty()) add(trim(*line));
+    while ((line = read_line()) && !trimmed(*line).empty()) add(trimmed(*line));
   } catch (const Failure& failure) {
     throw Failure(failure.exit_code() == kError ? kInvalidInput : failure.exit_code(),
                   "in the line " + go_quote(line.value_or("")) + ": " + failure.what());

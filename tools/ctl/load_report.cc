@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/strings.h"
 #include "tools/ctl/status/cluster.h"
 #include "tools/ctl/text.h"
 
@@ -54,7 +55,7 @@ std::string aligned(const std::vector<Row>& rows) {
       const std::string padding(widths[i] - std::min(widths[i], columns_of(row[i])), ' ');
       line.append(i == 0 || rows[0][i] == "MAIN PREFIX" ? row[i] + padding : padding + row[i]).append("  ");
     }
-    text.append(trim(line)).append("\n");
+    text.append(trimmed(line)).append("\n");
   }
   return text;
 }
@@ -62,7 +63,7 @@ std::string aligned(const std::vector<Row>& rows) {
 // Drops columns until the table fits the width: first those without any count, and never the sorted one.
 std::string fitted(std::vector<Row> rows, LoadRequest::Order order, size_t width) {
   std::string sorted = split(kLoadOrders, ' ').at(order);
-  for (char& c : sorted) c = static_cast<char>(std::toupper(c));
+  sorted = upper_case(sorted);
   const auto fits = [&] {
     return width == 0 || std::ranges::all_of(split(aligned(rows), '\n'), [&](const std::string& line) {
              return columns_of(line) <= width;

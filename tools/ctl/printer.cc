@@ -51,7 +51,7 @@ std::string json_value(const Message& message, const FieldDescriptor* field, int
     }
     // No response repeats a number.
     case FieldDescriptor::CPPTYPE_UINT64:
-      if (hex_ids && upper(field->name()).ends_with("ID"))
+      if (hex_ids && upper_case(field->name()).ends_with("ID"))
         return '"' + hex(r.GetUInt64(message, field)) + '"';
       return to_string(r.GetUInt64(message, field));
     case FieldDescriptor::CPPTYPE_INT64:

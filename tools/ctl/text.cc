@@ -56,33 +56,6 @@ std::string decimal(uint64_t count, uint64_t unit) {
 
 }  // namespace
 
-std::vector<std::string> split(std::string_view text, char separator) {
-  std::vector<std::string> parts;
-  for (size_t at = 0; !text.empty() && at <= text.size();) {
-    const size_t end = std::min(text.find(separator, at), text.size());
-    parts.emplace_back(text.substr(at, end - at));
-    at = end + 1;
-  }
-  return parts;
-}
-
-std::string join(const std::vector<std::string>& parts, std::string_view separator) {
-  std::string out;
-  for (const std::string& part : parts) out.append(&part == parts.data() ? "" : separator).append(part);
-  return out;
-}
-
-std::string_view trim(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
-  return text.substr(0, text.find_last_not_of(kBlanks) + 1);
-}
-
-std::string upper(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-  return out;
-}
-
 std::string go_quote(std::string_view text) {
   std::string out = "\"";
   while (!text.empty()) {
@@ -118,7 +91,7 @@ std::optional<std::string> take_quoted(std::string_view* text) {
 
 std::optional<std::vector<std::string>> split_words(std::string_view line) {
   std::vector<std::string> words;
-  for (line = trim(line); !line.empty(); line = trim(line)) {
+  for (line = trimmed(line); !line.empty(); line = trimmed(line)) {
     if (line[0] == '"') {
       std::optional<std::string> word = take_quoted(&line);
       if (!word) return std::nullopt;
@@ -194,7 +167,7 @@ std::string format_table(const Row& headings, const std::vector<Row>& rows) {
   std::vector<size_t> widths(headings.size());
   for (size_t i = 0; i < widths.size(); ++i) {
     widths[i] = columns_of(headings[i]);
-    for (const Row& row : rows) widths[i] = std::max(widths[i], columns_of(trim(row[i])));
+    for (const Row& row : rows) widths[i] = std::max(widths[i], columns_of(trimmed(row[i])));
   }
   std::string out;
   const auto rule = [&](const char* left, const char* middle, const char* right) {
@@ -206,7 +179,7 @@ std::string format_table(const Row& headings, const std::vector<Row>& rows) {
   };
   const auto cells = [&](const Row& row, bool centred) {
     for (size_t i = 0; i < widths.size(); ++i) {
-      const std::string_view cell = trim(row[i]);
+      const std::string_view cell = trimmed(row[i]);
       const size_t padding = widths[i] - columns_of(cell), left = centred ? padding / 2 : padding;
       out.append("│").append(left + 1, ' ').append(cell).append(padding - left + 1, ' ');
     }

@@ -7,14 +7,10 @@
 #include <string>
 #include <string_view>
 #include <vector>
+#include "base/strings.h"
 #include "tools/common/hex.h"
 
 namespace quorate::ctl {
-
-std::vector<std::string> split(std::string_view text, char separator);  // of an empty text: nothing
-std::string join(const std::vector<std::string>& parts, std::string_view separator);
-std::string_view trim(std::string_view text);
-std::string upper(std::string_view text);
 
 // In double quotes, as Go's %q. The result is one line of printable characters.
 std::string go_quote(std::string_view text);

@@ -13,6 +13,7 @@
 #include <sstream>
 #include <thread>
 
+#include "base/strings.h"
 #include "libs/io/address/address.h"
 #include "libs/io/address/slow_results.h"
 #include "libs/io/loop/lanes.h"
@@ -25,7 +26,7 @@ constexpr std::chrono::seconds kTimeout(4);
 
 std::string canonical(std::string name) {
   if (name.ends_with('.')) name.pop_back();
-  for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  name = lower_case(name);
   return name;
 }
 

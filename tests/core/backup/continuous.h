@@ -73,7 +73,7 @@ inline Keys keys_in_file(const std::string& path) {
 }
 
 inline Ended ctl_at(const std::string& endpoint, const std::string& line) {
-  return run({ctl::split(kCtl + " --endpoints=" + endpoint + " " + line, ' ')}, kWait);
+  return run({quorate::split(kCtl + " --endpoints=" + endpoint + " " + line, ' ')}, kWait);
 }
 
 class Continuous : public testing::Test {
@@ -132,7 +132,7 @@ class Continuous : public testing::Test {
     command.env = env_;
     if (words[0] == "run")
       command.argv.insert(command.argv.end(),
-                          {"--endpoints=" + ctl::join(endpoints_, ","), "--interval=100ms"});
+                          {"--endpoints=" + quorate::join(endpoints_, ","), "--interval=100ms"});
     if (!minio_.empty())
       command.argv.insert(command.argv.end(), {"--s3-endpoint=http://" + minio_address_,
                                                "--s3-credentials-file=" + folder_ / "credentials"});

@@ -28,7 +28,7 @@ class DamagedMember : public testing::TestWithParam<std::string> {
   Files read_files() const {
     Files files;
     for (const auto& entry : fs::recursive_directory_iterator(data_)) {
-      if (entry.is_regular_file() && !ctl::upper(entry.path().string()).ends_with("LOCK"))
+      if (entry.is_regular_file() && !upper_case(entry.path().string()).ends_with("LOCK"))
         files[entry.path()] = read_text(entry.path());
     }
     return files;

@@ -4,7 +4,7 @@
 namespace quorate::test::continuous {
 namespace {
 
-Ended offline(const std::string& line) { return run({ctl::split(kCtl + " " + line, ' ')}, kWait); }
+Ended offline(const std::string& line) { return run({quorate::split(kCtl + " " + line, ' ')}, kWait); }
 
 std::map<std::string, size_t> contents_of(const std::string& folder) {
   std::map<std::string, size_t> hashes;

@@ -38,7 +38,7 @@ class RestoreKeys : public testing::TestWithParam<bool> {
     client_ = connect({server_->endpoint()});
   }
   Command command(const std::string& line) const {
-    return {ctl::split(kCtl + " restore-keys --endpoints=" + server_->endpoint() + " " + line, ' ')};
+    return {quorate::split(kCtl + " restore-keys --endpoints=" + server_->endpoint() + " " + line, ' ')};
   }
   Ended restore(const std::string& line) const { return run(command(line), 10 * kWait); }
   int64_t put(const std::string& key, const std::string& value, int64_t lease = 0) const {

@@ -463,7 +463,7 @@ TEST(Yaml, SetsEveryKey) {
                                                                 : "7";
     std::string text;
     int depth = 0;
-    for (const std::string& part : split_list(key, '.')) text += (depth++ == 0 ? "" : " {") + part + ":";
+    for (const std::string& part : split(key, '.')) text += (depth++ == 0 ? "" : " {") + part + ":";
     text += " " + value + std::string(static_cast<size_t>(depth - 1), '}') + "\n";
     FlagValues values;
     std::vector<Notice> notices;
@@ -702,7 +702,7 @@ TEST(Describe, NamesSourcesOfValues) {
 // The value of each flag that `text` of describe() shows.
 std::map<std::string, std::string> described(const std::string& text) {
   std::map<std::string, std::string> values;
-  for (const std::string& line : split_list(text, '\n')) {
+  for (const std::string& line : split(text, '\n')) {
     size_t begin = line.find(": \"");
     size_t end = line.find("\"  # ");
     if (begin == std::string::npos || end == std::string::npos) continue;

@@ -1,5 +1,6 @@
 #include "workloads/kubernetes_objects.h"
 
+#include "base/strings.h"
 #include "client/proto.h"
 #include "tools/common/hex.h"
 
@@ -72,7 +73,7 @@ Container make_container(const std::string& name, Random& random) {
   for (uint64_t left = 2 + random.below(9); left > 0; --left) {
     const std::string service = word(random);
     std::string variable = format("%s_%s_URL", service.c_str(), word(random).c_str());
-    for (char& c : variable) c = static_cast<char>(toupper(c));
+    variable = upper_case(variable);
     const std::string url =
         format("http://%s.%s.svc.cluster.local:8###", service.c_str(), word(random).c_str());
     append_bytes(variables, 7, message({variable, randomised(url, random)}));

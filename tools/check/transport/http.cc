@@ -1,6 +1,7 @@
 // The duties of http.h, for a transport that speaks HTTP/1.1.
 #include <algorithm>
 
+#include "base/strings.h"
 #include "tools/check/transport/rig.h"
 
 namespace quorate::check {
@@ -29,7 +30,7 @@ struct Exchange {
     server.socket->run();
     std::string bytes = server.socket->take();
     server.socket->run();
-    for (char& c : bytes) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    bytes = lower_case(bytes);
     return bytes;
   }
   Server server;

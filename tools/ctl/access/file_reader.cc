@@ -139,7 +139,7 @@ class FileReader {
     if (!fields.contains("allow")) throw InputError(place, "a permission needs `allow`" + choices("", names));
     const std::string word = bytes_of(*fields.at("allow"));
     for (const Allow allow : {kRead, kWrite, kReadWrite})
-      if (upper(word) == upper(names[allow - 1])) return allow;
+      if (upper_case(word) == upper_case(names[allow - 1])) return allow;
     throw InputError(fields.at("allow")->place, "`allow` cannot be " + go_quote(word) + choices(word, names));
   }
 

@@ -30,7 +30,7 @@ Key read_key(const std::string& path) {
   const std::optional<std::string> text = host::read_line_file(path);
   const std::string cause = strerror(errno);
   if (!text) throw Failure(kError, "cannot read the key file " + go_quote(path) + ": " + cause);
-  return key_from_secret(trim(*text));
+  return key_from_secret(trimmed(*text));
 }
 
 Archive open_archive(const Arguments& arguments, const std::string& flag) {

@@ -16,16 +16,16 @@ std::string text_of_file(const std::string& path, const std::string& what) {
   std::string text;
   if (const plugin::Status status = host::read_text_file(path, &text); !status.ok())
     throw Failure(kError, "cannot read " + what + " " + status.text());
-  return std::string(trim(std::string_view(text).substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0)));
+  return std::string(trimmed(std::string_view(text).substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0)));
 }
 
 // Without its quotes, or without a comment after it.
 std::string_view ini_value(std::string_view text) {
-  text = trim(text);
+  text = trimmed(text);
   if (text.starts_with('"') || text.starts_with('\''))
     if (const size_t end = text.find(text[0], 1); end != text.npos) return text.substr(1, end - 1);
   for (const char* comment : {" #", "\t#", " ;", "\t;"}) text = text.substr(0, text.find(comment));
-  return trim(text);
+  return trimmed(text);
 }
 
 Credentials read_profile(const std::string& path) {
@@ -34,18 +34,18 @@ Credentials read_profile(const std::string& path) {
   Credentials found{.origin = "[" + profile + "] from " + go_quote(path)};
   bool is_ours = true;
   for (const std::string& text : split(text_of_file(path, "the credentials file"), '\n')) {
-    std::string_view line = trim(text);
+    std::string_view line = trimmed(text);
     if (line.starts_with('[')) {
-      const std::string_view section = trim(line.substr(1, line.find(']') - 1));
+      const std::string_view section = trimmed(line.substr(1, line.find(']') - 1));
       is_ours = section == profile || section == "profile " + profile;
     }
     if (!is_ours) continue;
     if (line.starts_with("export ")) line.remove_prefix(7);
-    const std::string_view name = trim(line.substr(0, line.find_first_of("=:"))),
+    const std::string_view name = trimmed(line.substr(0, line.find_first_of("=:"))),
                            value = ini_value(line.substr(line.find_first_of("=:") + 1));
-    if (upper(name) == "AWS_ACCESS_KEY_ID") found.id = value;
-    if (upper(name) == "AWS_SECRET_ACCESS_KEY") found.secret = value;
-    if (upper(name) == "AWS_SESSION_TOKEN") found.token = value;
+    if (upper_case(name) == "AWS_ACCESS_KEY_ID") found.id = value;
+    if (upper_case(name) == "AWS_SECRET_ACCESS_KEY") found.secret = value;
+    if (upper_case(name) == "AWS_SESSION_TOKEN") found.token = value;
     if (name == "role_arn" || name == "credential_process" || name.starts_with("sso_")) unsupported = name;
   }
   if (!found.id.empty() && !found.secret.empty()) return found;

@@ -9,7 +9,7 @@ namespace quorate::ctl::archive {
 
 Xml parse_xml(std::string_view text) {
   Xml tree;
-  std::istringstream stream{std::string(trim(text))};
+  std::istringstream stream{std::string(trimmed(text))};
   try {
     // The parser recurses, and S3's documents are shallow but for their lists.
     if (std::count(text.begin(), text.end(), '<') < 50'000) read_xml(stream, tree);
@@ -28,15 +28,15 @@ std::string uri_escape(std::string_view text, std::string_view keep) {
   for (const char c : text) {
     const bool is_plain = isalnum(static_cast<unsigned char>(c)) != 0 ||
                           std::string_view("-._~").find(c) != text.npos || keep.find(c) != keep.npos;
-    out += is_plain ? std::string(1, c) : "%" + upper(hex(static_cast<uint8_t>(c), 2));
+    out += is_plain ? std::string(1, c) : "%" + upper_case(hex(static_cast<uint8_t>(c), 2));
   }
   return out;
 }
 
 std::string first_variable(std::initializer_list<const char*> names) {
   for (const char* name : names)
-    if (const char* value = getenv(name); value != nullptr && !trim(value).empty())
-      return std::string(trim(value));
+    if (const char* value = getenv(name); value != nullptr && !trimmed(value).empty())
+      return std::string(trimmed(value));
   return {};
 }
 

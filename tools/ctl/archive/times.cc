@@ -62,7 +62,7 @@ std::optional<int64_t> parse_date(std::string text) {
       fraction += unit * (*end - '0');
 
   const tm written = fields;
-  const std::string zone(trim(end));
+  const std::string zone(trimmed(end));
   const std::optional<int64_t> offset = zone.empty() ? 0 : parse_zone(zone);
   if (zone.empty()) require_local_zone();
   fields.tm_isdst = -1;
@@ -90,7 +90,7 @@ std::optional<int64_t> parse_period(std::string_view text) {
 }
 
 int64_t parse_time(std::string_view text, int64_t now) {
-  text = trim(text);
+  text = trimmed(text);
   if (text == "now") return now;
   if (text.ends_with("ago")) {
     std::string period(text.substr(0, text.size() - 3));
@@ -99,7 +99,7 @@ int64_t parse_time(std::string_view text, int64_t now) {
       if (const size_t at = period.find(unit); at != period.npos)
         period.erase(at + 1, unit.size() - (period[at + unit.size()] == 's' ? 0 : 1));
     if (const std::optional<int64_t> back = parse_period(period)) return now - *back;
-  } else if (const std::optional<int64_t> time = parse_date(upper(text))) {
+  } else if (const std::optional<int64_t> time = parse_date(upper_case(text))) {
     return *time;
   }
   throw Failure(kBadArguments, go_quote(text) +

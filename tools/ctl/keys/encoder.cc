@@ -48,7 +48,7 @@ std::string json_scalar(std::string_view bytes) {
 // Whether other YAML readers, too, take this printable text for a string when it has no quotes.
 bool can_be_plain(std::string_view text) {
   constexpr std::string_view kWords[] = {"Y", "N", "YES", "NO", "ON", "OFF", "TRUE", "FALSE", "NULL"};
-  const std::string start = upper(text.substr(0, 6));
+  const std::string start = upper_case(text.substr(0, 6));
   if (text.empty() || std::ranges::count(kWords, start) != 0) return false;
   const auto first = static_cast<unsigned char>(start[0]);
   return (first == '/' || (first >= 'A' && first <= 'Z') || first >= 0x80) && !text.ends_with(' ') &&
@@ -70,8 +70,8 @@ std::string yaml_scalar(std::string_view bytes, bool may_be_plain = true) {
 // Lines stay lines, unless they have blanks that an editor might strip.
 std::string yaml_value(std::string_view bytes) {
   const std::string_view lines = bytes.substr(0, bytes.size() - (bytes.ends_with('\n') ? 1 : 0));
-  if (!includes(lines, "\n") || trim(lines) != lines || includes(lines, " \n") || includes(lines, "\t\n") ||
-      printable_size(lines, "\n\t") != lines.size())
+  if (!includes(lines, "\n") || trimmed(lines) != lines || includes(lines, " \n") ||
+      includes(lines, "\t\n") || printable_size(lines, "\n\t") != lines.size())
     return yaml_scalar(bytes);
   std::string out = bytes.ends_with('\n') ? "|" : "|-";
   for (const std::string& line : split(lines, '\n')) out.append(line.empty() ? "\n" : "\n  ").append(line);

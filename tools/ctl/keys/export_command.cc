@@ -22,7 +22,7 @@ using restore_keys::Pattern;
 Encoder::Syntax output_syntax(const Arguments& arguments) {
   if (arguments.given("format"))
     return static_cast<Encoder::Syntax>(choose("--format", arguments.text("format"), {"yaml", "json"}));
-  const std::string name = upper(arguments.text("output"));
+  const std::string name = upper_case(arguments.text("output"));
   if (name.ends_with(".JSON")) return Encoder::kJson;
   if (name.ends_with(".YAML") || name.ends_with(".YML")) return Encoder::kYaml;
   return static_cast<Encoder::Syntax>(choose("--write-out", arguments.text("write-out"), {"simple", "json"}));

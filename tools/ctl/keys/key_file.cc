@@ -11,12 +11,12 @@ namespace {
 
 // The content decides, since `export > keys.json` writes YAML. But YAML may begin with a brace, too.
 bool looks_like_json(const std::string& path, std::string_view text) {
-  if (upper(path).ends_with(".YAML") || upper(path).ends_with(".YML")) return false;
-  for (text = trim(text); text.starts_with("//") || text.starts_with("/*");) {
+  if (upper_case(path).ends_with(".YAML") || upper_case(path).ends_with(".YML")) return false;
+  for (text = trimmed(text); text.starts_with("//") || text.starts_with("/*");) {
     const std::string_view end = text[1] == '/' ? "\n" : "*/";
     const size_t at = text.find(end, 2);
     if (at == text.npos) return false;
-    text = trim(text.substr(at + end.size()));
+    text = trimmed(text.substr(at + end.size()));
   }
   return text.starts_with('{') || text.starts_with('[');
 }
@@ -32,7 +32,7 @@ void check_markers(std::string_view text, bool prunes) {
   for (size_t at = 0, end = 0; at < text.size(); at = end + 1) {
     end = std::min(text.find('\n', at), text.size());
     ++number;
-    const std::string_view line = trim(text.substr(at, end - at));
+    const std::string_view line = trimmed(text.substr(at, end - at));
     // An indented marker may be part of a value.
     if (text[at] == '#' && line == kOpeningMarker) {
       if (state == kInside) throw cut_off(number, kClosingMarker);

@@ -97,7 +97,7 @@ std::string format_line(const Child& child, bool is_long, bool is_hex) {
     for (const char byte : child.name) line.append("\\x").append(tools::hex_bytes({&byte, 1}));
   } else {
     const std::string quoted = go_quote(child.name);
-    line += quoted.size() == trim(child.name).size() + 2 ? child.name : quoted;
+    line += quoted.size() == trimmed(child.name).size() + 2 ? child.name : quoted;
   }
   return line + "\n";
 }

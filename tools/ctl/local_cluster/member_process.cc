@@ -93,7 +93,7 @@ std::string MemberProcess::end_of_log() const {
   constexpr size_t kLines = 3;
   const std::string tail = read_tail(4096);
   // After a wrong flag, the usage follows the error.
-  const std::vector<std::string> lines = split(trim(tail.substr(0, tail.find("\nusage: "))), '\n');
+  const std::vector<std::string> lines = split(trimmed(tail.substr(0, tail.find("\nusage: "))), '\n');
   std::string text;
   for (size_t i = lines.size() - std::min(lines.size(), kLines); i < lines.size(); ++i)
     text.append("  ").append(lines[i]).append("\n");

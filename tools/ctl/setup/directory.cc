@@ -218,7 +218,7 @@ std::vector<Holder> Directory::withdraw_root_password() {
     // The variable goes first, because a member does not start without the file that it names.
     std::vector<std::string> lines = split(read_if_present(folder / environment_name(*holder)), '\n');
     const auto names_file = [](const std::string& line) {
-      return trim(line).starts_with("ETCD_ROOT_PASSWORD_FILE=") &&
+      return trimmed(line).starts_with("ETCD_ROOT_PASSWORD_FILE=") &&
              line.find(std::string(kMemberFolder) + "/" + kRootPasswordFile) != line.npos;
     };
     if (std::erase_if(lines, names_file) != 0)

@@ -20,7 +20,7 @@ constexpr char kNoLimits[] =
 std::vector<std::string> significant_lines(const std::string& text) {
   std::vector<std::string> lines;
   for (const std::string& line : split(text.substr(text.starts_with("\xEF\xBB\xBF") ? 3 : 0), '\n'))
-    if (!trim(line).empty()) lines.emplace_back(trim(line));
+    if (!trimmed(line).empty()) lines.emplace_back(trimmed(line));
   return lines;
 }
 

@@ -83,7 +83,7 @@ std::map<std::string, std::string> assignments(const std::string& text) {
   std::map<std::string, std::string> lines;
   for (const std::string& line : split(text, '\n')) {
     if (!line.starts_with('#') && line.find('=') != line.npos)
-      lines.emplace(line.substr(0, line.find('=') + 1), trim(line));
+      lines.emplace(line.substr(0, line.find('=') + 1), trimmed(line));
   }
   return lines;
 }

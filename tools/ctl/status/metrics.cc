@@ -205,7 +205,7 @@ std::optional<Sample> parse_sample(std::string_view line) {
     sample.labels[label] = *value;
   }
   if (line.starts_with('}')) line.remove_prefix(1);
-  line = trim(line);
+  line = trimmed(line);
   double number = 0;
   const auto [end, error] =
       std::from_chars(line.data() + (line.starts_with("+Inf") ? 1 : 0), line.data() + line.size(), number);

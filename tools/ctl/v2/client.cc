@@ -213,7 +213,7 @@ class Exchange {
 // The start of a body that is not what was expected, on one line.
 std::string excerpt(const Reply& reply) {
   constexpr size_t kMaxExcerpt = 200;
-  return "HTTP " + std::to_string(reply.status) + " " + go_quote(trim(reply.body).substr(0, kMaxExcerpt));
+  return "HTTP " + std::to_string(reply.status) + " " + go_quote(trimmed(reply.body).substr(0, kMaxExcerpt));
 }
 
 [[noreturn]] void throw_unexpected(const Reply& reply) {
@@ -378,7 +378,7 @@ KeyResponse Client::watch(const std::string& key, bool recursive, uint64_t index
     Parameters query = {{"wait", "true"}, {"recursive", recursive ? "true" : "false"}};
     if (index != 0) query["waitIndex"] = std::to_string(index);
     const Reply reply = send({.method = "GET", .target = key_target(key, query), .is_watch = true});
-    if (reply.status == 200 && (!reply.error.empty() || trim(reply.body).empty())) {
+    if (reply.status == 200 && (!reply.error.empty() || trimmed(reply.body).empty())) {
       // The member went away. Resuming where the watch began loses no event.
       if (index == 0 && reply.index != 0) index = reply.index + 1;
       std::rotate(options_.endpoints.begin(), options_.endpoints.begin() + 1, options_.endpoints.end());

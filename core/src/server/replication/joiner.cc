@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "api/method.h"
+#include "base/strings.h"
 #include "telemetry/log.h"
 #include "wire/codec.h"
 
@@ -22,12 +23,6 @@ constexpr uint64_t kPause = kSecond / 5;
 constexpr uint64_t kForMajority = 5 * kSecond;  // then it is taken to be lost
 // Between two lines about one address: another error, the same error.
 constexpr uint64_t kSayNext = kSecond, kSayAgain = 10 * kSecond;
-
-std::string joined(const std::vector<std::string>& urls) {
-  std::string all;
-  for (const std::string& url : urls) all += (all.empty() ? "" : ",") + url;
-  return all;
-}
 
 std::vector<std::string> all_of(const std::vector<std::vector<std::string>>& members) {
   std::vector<std::string> all;
@@ -154,7 +149,8 @@ Joiner::Joiner(const Runtime& runtime, Dialer& dialer, std::vector<std::vector<s
   std::sort(own_.begin(), own_.end());
   for (auto& urls : told_) std::sort(urls.begin(), urls.end());
   if (!others_.empty())
-    log_info(runtime_.log, "requesting the member list from the cluster", {{"peer-urls", joined(others_)}});
+    log_info(runtime_.log, "requesting the member list from the cluster",
+             {{"peer-urls", join(others_, ",")}});
   after(0, [this] { ask(); });
 }
 
@@ -219,7 +215,7 @@ void Joiner::answered(const plugin::Buffer& reply) {
   if (membership.self == 0) membership.self = by_another_name(own_, membership);
   objection_ = membership.self != 0
                    ? objection(told_, membership)
-                   : "the cluster has no member with the peer URLs " + joined(own_) +
+                   : "the cluster has no member with the peer URLs " + join(own_, ",") +
                          " (--initial-advertise-peer-urls): add it first, with etcdctl member add";
   if (objection_.empty()) return finish({}, std::move(membership));
   if (!std::exchange(asks_majority_, true)) {
@@ -257,7 +253,7 @@ std::string Joiner::objection(const std::vector<std::vector<std::string>>& other
     const bool known =
         id == members.self || std::find(others.begin(), others.end(), info.peer_urls) != others.end();
     if (!known && are_addresses(info.peer_urls))
-      return wrong + "it lacks the member at " + joined(info.peer_urls);
+      return wrong + "it lacks the member at " + join(info.peer_urls, ",");
   }
   return "";
 }

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/ids.h"
+#include "base/strings.h"
 #include "server/rpc/check_caller.h"
 #include "server/services/services.h"
 
@@ -56,14 +57,9 @@ bool valid_peer_url(std::string_view url) {
 
 // As etcd reads them: a list is often written with spaces after its commas.
 std::string tidy_url(std::string_view url) {
-  constexpr std::string_view kSpace = " \t\r\n";
-  const size_t begin = url.find_first_not_of(kSpace);
-  if (begin == url.npos) return "";
-  std::string out(url.substr(begin, url.find_last_not_of(kSpace) + 1 - begin));
-  const size_t scheme = std::min(out.find("://"), out.size());
-  std::transform(out.begin(), out.begin() + static_cast<ptrdiff_t>(scheme), out.begin(),
-                 [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; });
-  return out;
+  url = trimmed(url);
+  const size_t scheme = std::min(url.find("://"), url.size());
+  return lower_case(url.substr(0, scheme)).append(url.substr(scheme));
 }
 
 template <typename Urls>
