@@ -7,6 +7,7 @@
 #include <sstream>
 #include <utility>
 
+#include "base/strings.h"
 #include "libs/io/base/sha256.h"
 #include "libs/io/loop/lanes.h"
 #include "libs/settings/config_file.h"
@@ -19,12 +20,9 @@ namespace {
 constexpr char kLimitsCaller[] = "host/limits";
 
 std::string short_digest_of(std::string_view text) {
-  constexpr char kDigits[] = "0123456789abcdef";
   const std::unique_ptr<Sha256> hash = new_sha256();
   hash->add(text);
-  std::string digest;
-  for (const uint8_t byte : hash->finish().substr(0, 6)) digest += {kDigits[byte >> 4], kDigits[byte & 15]};
-  return digest;
+  return hex_bytes(hash->finish().substr(0, 6));
 }
 
 }  // namespace

@@ -1,7 +1,6 @@
 #include "libs/loader/loader_file.h"
 
 #include <fcntl.h>
-#include <openssl/evp.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -13,6 +12,10 @@
 #include <deque>
 #include <memory>
 #include <optional>
+
+#include "base/strings.h"
+#include "libs/io/base/sha256.h"
+#include "quorate/plugin/bytes.h"
 
 namespace quorate::host {
 namespace {
@@ -138,29 +141,6 @@ class Walk {
   bool file_found_ = false;
 };
 
-class Sha256 {
- public:
-  Sha256() : context_(EVP_MD_CTX_new(), EVP_MD_CTX_free) {
-    EVP_DigestInit_ex(context_.get(), EVP_sha256(), nullptr);
-  }
-  void add(const void* data, size_t size) { EVP_DigestUpdate(context_.get(), data, size); }
-  std::string hex() {
-    constexpr char kHex[] = "0123456789abcdef";
-    unsigned char digest[EVP_MAX_MD_SIZE];
-    unsigned int size = 0;
-    EVP_DigestFinal_ex(context_.get(), digest, &size);
-    std::string text;
-    for (unsigned int i = 0; i < size; ++i) {
-      text += kHex[digest[i] >> 4];
-      text += kHex[digest[i] & 15];
-    }
-    return text;
-  }
-
- private:
-  std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context_;
-};
-
 Status check_size(const std::string& path, const OpenFile& file) {
   struct stat st {};
   if (fstat(file.get(), &st) != 0) return refuse(Refusal::kCannotOpen, path, {std::strerror(errno)});
@@ -229,16 +209,15 @@ Status copy_sealed(const std::string& path, const OpenFile& file, OpenFile* copy
   std::string name = path.substr(path.rfind('/') + 1).substr(0, 200);
   OpenFile memory(memfd_create(name.c_str(), MFD_CLOEXEC | MFD_ALLOW_SEALING));
   if (memory.get() < 0) return refuse(Refusal::kCannotOpen, path, {std::strerror(errno)});
-  std::optional<Sha256> hash;
-  if (sha256 != nullptr) hash.emplace();
+  const std::unique_ptr<Sha256> hash = sha256 == nullptr ? nullptr : new_sha256();
   Status status = read_all(path, file, [&](const uint8_t* data, size_t size) {
-    if (hash) hash->add(data, size);
+    if (hash) hash->add(as_text({data, size}));
     return write_all(memory.get(), data, size);
   });
   if (!status.ok()) return status;
   if (fcntl(memory.get(), F_ADD_SEALS, F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE) != 0)
     return refuse(Refusal::kCannotOpen, path, {std::strerror(errno)});
-  if (sha256 != nullptr) *sha256 = hash->hex();
+  if (sha256 != nullptr) *sha256 = hex_bytes(hash->finish());
   *copy = std::move(memory);
   return {};
 }
@@ -256,12 +235,12 @@ void prefer_sealed_copy(const std::string& path, OpenFile* file) {
 }
 
 Status sha256_of(const std::string& path, const OpenFile& file, std::string* sha256) {
-  Sha256 hash;
+  const std::unique_ptr<Sha256> hash = new_sha256();
   Status status = read_all(path, file, [&](const uint8_t* data, size_t size) {
-    hash.add(data, size);
+    hash->add(as_text({data, size}));
     return true;
   });
-  *sha256 = hash.hex();
+  *sha256 = hex_bytes(hash->finish());
   return status;
 }
 

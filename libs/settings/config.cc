@@ -3,13 +3,13 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <climits>
 #include <filesystem>
 #include <map>
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/numbers.h"
 #include "libs/settings/config_auth.h"
 #include "libs/settings/config_tls.h"
 #include "libs/settings/system_info.h"
@@ -644,8 +644,7 @@ Status read_plain_values(Config* config) {
 std::optional<int64_t> parse_decimal(std::string_view text) {
   if (text.starts_with('+')) text.remove_prefix(1);
   int64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  return error == std::errc() && end == text.data() + text.size() ? std::optional(value) : std::nullopt;
+  return parse_number(text, &value) ? std::optional(value) : std::nullopt;
 }
 
 }  // namespace

@@ -3,12 +3,12 @@
 #include <yaml-cpp/yaml.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <map>
 #include <set>
 #include <sstream>
 
+#include "base/numbers.h"
 #include "libs/settings/config.h"
 #include "libs/settings/config_file.h"
 
@@ -270,10 +270,8 @@ class Reader {
     std::erase(digits, '_');
     if (parse_signed(digits) || parse_unsigned(digits)) return digits;
     double value = 0;
-    const char* const end = digits.data() + digits.size();
-    const auto [rest, error] = std::from_chars(digits.data(), end, value);
     const bool is_whole =
-        error == std::errc() && rest == end && std::abs(value) < kMost && value == std::trunc(value);
+        parse_number(digits, &value) && std::abs(value) < kMost && value == std::trunc(value);
     return is_whole ? std::to_string(static_cast<int64_t>(value)) : text;
   }
 

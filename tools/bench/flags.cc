@@ -1,9 +1,9 @@
 #include "flags.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 
+#include "base/numbers.h"
 #include "libs/command_line/command_line.h"
 #include "quorate/plugin/duration.h"
 
@@ -19,8 +19,7 @@ constexpr uint64_t kMaxDurationNs = 1'000'000'000'000'000'000 - 1;
 template <typename T>
 std::optional<T> parse(std::string_view text) {
   T value{};
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), value);
-  return error == std::errc() && end == text.end() ? std::optional(value) : std::nullopt;
+  return parse_number(text, &value) ? std::optional(value) : std::nullopt;
 }
 
 // What the value should have been, or null if it is valid.

@@ -1,7 +1,6 @@
 // quorate-plugin-check: runs the conformance suite of one kind on a plugin.
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -9,6 +8,7 @@
 #include <set>
 #include <stdexcept>
 
+#include "base/numbers.h"
 #include "libs/command_line/command_line.h"
 #include "libs/loader/loader.h"
 #include "tools/check/runner.h"
@@ -100,9 +100,7 @@ bool is_on(const Token& flag) {
 
 int positive_number(const Token& flag, const char* which) {
   int number = 0;
-  const char* end = flag.value.data() + flag.value.size();
-  const auto parsed = std::from_chars(flag.value.data(), end, number);
-  if (parsed.ec != std::errc() || parsed.ptr != end || number <= 0)
+  if (!parse_number(flag.value, &number) || number <= 0)
     usage_error("--" + flag.name + " takes a positive number " + which + ", not " + quote(flag.value));
   return number;
 }

@@ -18,11 +18,4 @@ inline std::string hex(uint64_t number, size_t width = 0, char fill = '0') {
   return std::string(width > size ? width - size : 0, fill).append(digits, size);
 }
 
-// Two digits for each byte.
-inline std::string hex_bytes(std::string_view bytes) {
-  std::string text;
-  for (const char byte : bytes) text += hex(static_cast<uint8_t>(byte), 2);
-  return text;
-}
-
 }  // namespace quorate::tools

@@ -1,10 +1,10 @@
 #include "tools/ctl/text.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <cstdio>
 
+#include "base/numbers.h"
 #include "quorate/plugin/base64.h"
 #include "tools/ctl/unicode.h"
 #include "wire/go_json.h"
@@ -42,9 +42,7 @@ template <typename Number>
 std::optional<Number> to_number(std::string_view text, int base) {
   if (text.starts_with('+')) text.remove_prefix(1);
   Number number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
+  return parse_number(text, &number, base) ? std::optional(number) : std::nullopt;
 }
 
 // `count` divided by `unit`, a power of ten, without trailing zeros.

@@ -1,9 +1,9 @@
 #include "auth/auth_store.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "auth/identity.h"
+#include "base/numbers.h"
 #include "wire/base64.h"
 #include "wire/codec.h"
 
@@ -111,8 +111,7 @@ bool AuthStore::restore(std::string_view key, std::string_view value) {
   if (key == kEnabledRecord) {
     enabled_ = true;
   } else if (key == kRevisionRecord) {
-    const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), revision_);
-    return error == std::errc() && end == value.data() + value.size();
+    return parse_number(value, &revision_);
   } else if (key.starts_with(kUserRecord)) {
     api::User record;
     if (wire::decode(&record, value, arena) != wire::DecodeError::kNone) return false;

@@ -1,10 +1,12 @@
 #include "backup/buckets.h"
 
 #include <algorithm>
+#include <boost/endian/conversion.hpp>
 #include <charconv>
 
 #include "api/ids.h"
 #include "auth/auth_store.h"
+#include "base/numbers.h"
 #include "lease/checkpoint.h"
 #include "mvcc/records.h"
 #include "quorate/plugin/json_string.h"
@@ -37,7 +39,7 @@ constexpr size_t kMaxRecordName = 512u << 10;  // must fit into a chunk of the s
 constexpr size_t kRevisionBytes = mvcc::kRevisionKeySize;
 
 std::string big_endian(uint64_t value) {
-  value = __builtin_bswap64(value);
+  value = boost::endian::native_to_big(value);
   return {reinterpret_cast<const char*>(&value), sizeof value};
 }
 
@@ -46,11 +48,6 @@ uint64_t from_big_endian(std::string_view bytes) {
   uint64_t value = 0;
   for (char byte : bytes.substr(0, 8)) value = value << 8 | static_cast<uint8_t>(byte);
   return value;
-}
-
-bool parse_number(std::string_view text, uint64_t* out, int base = 10) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *out, base);
-  return error == std::errc() && end == text.data() + text.size();
 }
 
 // A lease and an alarm are both messages of two numbers, fields 1 and 2.

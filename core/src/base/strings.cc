@@ -1,5 +1,6 @@
 #include "base/strings.h"
 
+#include <boost/algorithm/hex.hpp>
 #include <boost/algorithm/string/case_conv.hpp>
 #include <boost/algorithm/string/join.hpp>
 #include <boost/algorithm/string/split.hpp>
@@ -28,5 +29,7 @@ std::string lower_case(std::string_view text) {
 std::string upper_case(std::string_view text) {
   return boost::to_upper_copy(std::string(text), std::locale::classic());
 }
+
+std::string hex_bytes(std::string_view bytes) { return boost::algorithm::hex_lower(std::string(bytes)); }
 
 }  // namespace quorate

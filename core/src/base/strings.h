@@ -14,5 +14,7 @@ std::string join(const std::vector<std::string>& parts, std::string_view separat
 std::string_view trimmed(std::string_view text);
 std::string lower_case(std::string_view text);
 std::string upper_case(std::string_view text);
+// Two lower-case digits for each byte.
+std::string hex_bytes(std::string_view bytes);
 
 }  // namespace quorate

@@ -1,13 +1,13 @@
 #include "gateway/v2_api.h"
 
 #include <algorithm>
-#include <charconv>
 #include <list>
 #include <memory>
 #include <set>
 
 #include "api/ids.h"
 #include "api/messages.h"
+#include "base/numbers.h"
 #include "gateway/v2_calls.h"
 #include "gateway/v2_form.h"
 #include "telemetry/monitor.h"
@@ -213,9 +213,7 @@ class V2Api {
     if (exchange->method() == "POST") return add_member(exchange);
     if (name.empty()) return respond(*exchange, 405, kPlainText, "Method Not Allowed\n");
     uint64_t id = 0;
-    const auto [end, failure] = std::from_chars(name.data(), name.data() + name.size(), id, 16);
-    if (failure != std::errc() || end != name.data() + name.size())
-      return respond_message(*exchange, 404, "No such member: " + name);
+    if (!parse_number(name, &id, 16)) return respond_message(*exchange, 404, "No such member: " + name);
     const auto done = [this, id](Exchange& e, const api::RpcError& error, const Buffer&) {
       if (error.ok()) return respond(e, 204, "", "");
       if (error != api::rpc_error(Error::kMemberNotFound)) return respond_error(e, error);

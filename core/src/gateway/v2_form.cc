@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
+#include "base/numbers.h"
 #include "gateway/request.h"
 
 namespace quorate::gateway {
@@ -43,10 +43,7 @@ class Values {
   }
   // These leave *out alone if the field is absent. False: it is invalid.
   bool number(std::string_view name, uint64_t* out) const {
-    if (!has(name)) return true;
-    const std::string_view digits = text(name);
-    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), *out);
-    return error == std::errc() && end == digits.data() + digits.size();
+    return !has(name) || parse_number(text(name), out);
   }
   bool boolean(std::string_view name, bool* out) const {
     constexpr auto kTrue = std::to_array<std::string_view>({"1", "t", "T", "true", "True", "TRUE"});

@@ -1,8 +1,7 @@
 #include "lease/checkpoint.h"
 
-#include <charconv>
-
 #include "api/ids.h"
+#include "base/numbers.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -64,8 +63,7 @@ std::string encode_checkpoint_record(const Checkpoint& checkpoint) {
 bool decode_checkpoint_record(std::string_view name, std::string_view value, Checkpoint* out) {
   name.remove_prefix(kCheckpointRecords.size());
   uint64_t id = 0;
-  const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), id, 16);
-  if (error != std::errc() || end != name.data() + name.size() || !read_fields(value, out)) return false;
+  if (!parse_number(name, &id, 16) || !read_fields(value, out)) return false;
   out->id = static_cast<LeaseId>(id);
   return out->since != 0;
 }

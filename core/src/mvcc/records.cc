@@ -1,9 +1,11 @@
 #include "mvcc/records.h"
 
 #include <bit>
+#include <boost/endian/conversion.hpp>
 #include <cstring>
 
 #include "base/crc32c.h"
+#include "wire/primitive.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -26,15 +28,6 @@ constexpr size_t kIndexedStateSize = kStateSize + 8;
 constexpr uint64_t kHasContents = 1, kIndexIsComplete = 2;  // the flags of QST3 and QST4
 constexpr uint64_t kHasNoIndex = 4;                         // of QST4 only
 
-void store_be64(uint64_t v, uint8_t* into) {
-  v = __builtin_bswap64(v);
-  std::memcpy(into, &v, 8);
-}
-uint64_t load_be64(const uint8_t* from) {
-  uint64_t v;
-  std::memcpy(&v, from, 8);
-  return __builtin_bswap64(v);
-}
 static_assert(std::endian::native == std::endian::little);
 uint8_t* store_le64(uint64_t v, uint8_t* into) {
   std::memcpy(into, &v, 8);
@@ -45,78 +38,34 @@ const uint8_t* load_le64(const uint8_t* from, uint64_t* v) {
   return from + 8;
 }
 
-size_t varint_size(uint64_t v) { return (static_cast<size_t>(std::bit_width(v | 1)) + 6) / 7; }
+using wire::varint_size;
 size_t int_field_size(int64_t v) { return v == 0 ? 0 : 1 + varint_size(static_cast<uint64_t>(v)); }
 size_t bytes_field_size(std::string_view v) { return v.empty() ? 0 : 1 + varint_size(v.size()) + v.size(); }
 
-uint8_t* put_varint(uint64_t v, uint8_t* p) {
-  for (; v >= 0x80; v >>= 7) *p++ = static_cast<uint8_t>(v | 0x80);
-  *p++ = static_cast<uint8_t>(v);
-  return p;
-}
 uint8_t* put_int(Field field, int64_t v, uint8_t* p) {
   if (v == 0) return p;
   *p++ = static_cast<uint8_t>(field << 3);
-  return put_varint(static_cast<uint64_t>(v), p);
+  return wire::write_varint(p, static_cast<uint64_t>(v));
 }
 uint8_t* put_bytes(Field field, std::string_view v, uint8_t* p) {
   if (v.empty()) return p;
   *p++ = static_cast<uint8_t>(field << 3 | 2);
-  p = put_varint(v.size(), p);
+  p = wire::write_varint(p, v.size());
   std::memcpy(p, v.data(), v.size());
   return p + v.size();
 }
 
-bool get_varint(const uint8_t** p, const uint8_t* end, uint64_t* v) {
-  uint64_t result = 0;
-  for (uint32_t shift = 0; shift < 64; shift += 7) {
-    if (*p == end) return false;
-    uint8_t b = *(*p)++;
-    result |= static_cast<uint64_t>(b & 0x7f) << shift;
-    if (b < 0x80) {
-      *v = result;
-      return true;
-    }
-  }
-  return false;
-}
-
-bool get_bytes(const uint8_t** p, const uint8_t* end, std::string_view* v) {
-  uint64_t n = 0;
-  if (!get_varint(p, end, &n) || n > static_cast<uint64_t>(end - *p)) return false;
-  *v = {reinterpret_cast<const char*>(*p), n};
-  *p += n;
-  return true;
-}
-
-// A field of no interest. Groups are not skipped: no version of etcd has written one.
-bool skip_field(uint64_t tag, const uint8_t** p, const uint8_t* end) {
-  uint64_t ignored = 0;
-  std::string_view bytes;
-  switch (tag & 7) {
-    case 0:
-      return get_varint(p, end, &ignored);
-    case 2:
-      return get_bytes(p, end, &bytes);
-    case 1:
-    case 5: {
-      ptrdiff_t n = (tag & 7) == 1 ? 8 : 4;
-      if (end - *p < n) return false;
-      *p += n;
-      return true;
-    }
-    default:
-      return false;
-  }
+const uint8_t* read_int(const uint8_t* p, const uint8_t* end, int64_t* v) {
+  return wire::read_varint(p, end, reinterpret_cast<uint64_t*>(v));
 }
 
 }  // namespace
 
 RecordKey::RecordKey(Revision revision, bool tombstone)
     : size_(static_cast<uint8_t>(tombstone ? kTombstoneKeySize : kRevisionKeySize)) {
-  store_be64(static_cast<uint64_t>(revision.main), bytes_.data());
+  boost::endian::store_big_u64(bytes_.data(), static_cast<uint64_t>(revision.main));
   bytes_[8] = kSeparator;
-  store_be64(static_cast<uint64_t>(revision.sub), bytes_.data() + 9);
+  boost::endian::store_big_u64(bytes_.data() + 9, static_cast<uint64_t>(revision.sub));
   if (tombstone) bytes_[kRevisionKeySize] = kTombstoneMark;
 }
 
@@ -124,8 +73,8 @@ bool parse_record_key(plugin::ByteView key, Revision* revision, bool* tombstone)
   if (key.size != kRevisionKeySize && key.size != kTombstoneKeySize) return false;
   *tombstone = key.size == kTombstoneKeySize;
   if (key.data[8] != kSeparator || (*tombstone && key.data[kRevisionKeySize] != kTombstoneMark)) return false;
-  revision->main = static_cast<int64_t>(load_be64(key.data));
-  revision->sub = static_cast<int64_t>(load_be64(key.data + 9));
+  revision->main = static_cast<int64_t>(boost::endian::load_big_u64(key.data));
+  revision->sub = static_cast<int64_t>(boost::endian::load_big_u64(key.data + 9));
   return revision->main > 0 && revision->sub >= 0 && revision->sub <= UINT32_MAX;
 }
 
@@ -159,45 +108,25 @@ bool decode(plugin::ByteView bytes, KeyValueView* kv) {
   const uint8_t* p = bytes.data;
   const uint8_t* end = p + bytes.size;
   while (p != end) {
-    uint64_t tag = 0;
-    if (!get_varint(&p, end, &tag)) return false;
-    uint64_t v = 0;
-    bool ok = true;
-    switch (tag) {
-      case kKey << 3 | 2:
-        ok = get_bytes(&p, end, &kv->key);
-        break;
-      case kValue << 3 | 2:
-        ok = get_bytes(&p, end, &kv->value);
-        break;
-      case kCreate << 3:
-        ok = get_varint(&p, end, &v);
-        kv->create = static_cast<int64_t>(v);
-        break;
-      case kMod << 3:
-        ok = get_varint(&p, end, &v);
-        kv->mod = static_cast<int64_t>(v);
-        break;
-      case kVersion << 3:
-        ok = get_varint(&p, end, &v);
-        kv->version = static_cast<int64_t>(v);
-        break;
-      case kLease << 3:
-        ok = get_varint(&p, end, &v);
-        kv->lease = static_cast<int64_t>(v);
-        break;
-      default:
-        ok = skip_field(tag, &p, end);
-    }
-    if (!ok) return false;
+    uint32_t tag = 0;
+    p = wire::read_tag(p, end, &tag);
+    if (p == nullptr) return false;
+    // Groups are not skipped: no version of etcd has written one.
+    p = tag == (kKey << 3 | 2)     ? wire::read_bytes(p, end, &kv->key)
+        : tag == (kValue << 3 | 2) ? wire::read_bytes(p, end, &kv->value)
+        : tag == kCreate << 3      ? read_int(p, end, &kv->create)
+        : tag == kMod << 3         ? read_int(p, end, &kv->mod)
+        : tag == kVersion << 3     ? read_int(p, end, &kv->version)
+        : tag == kLease << 3       ? read_int(p, end, &kv->lease)
+                                   : wire::skip_value(p, end, tag, 0);
+    if (p == nullptr) return false;
   }
   return true;
 }
 
 std::string_view key_of(plugin::ByteView encoded) {
-  const uint8_t* p = encoded.data + 1;
   std::string_view key;
-  get_bytes(&p, encoded.data + encoded.size, &key);
+  wire::read_bytes(encoded.data + 1, encoded.data + encoded.size, &key);
   return key;
 }
 

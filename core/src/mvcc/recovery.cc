@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "base/strings.h"
 #include "mvcc/index/index_records.h"
 #include "mvcc/store_parts.h"
 
@@ -32,15 +33,7 @@ uint64_t load_head(std::string_view key, size_t skip) {
 
 plugin::Status corrupt(const std::string& text) { return plugin::Status(plugin::Code::kCorruption, text); }
 
-std::string printable(plugin::ByteView bytes) {
-  static constexpr char kHex[] = "0123456789abcdef";
-  std::string out;
-  for (uint64_t i = 0; i < std::min<uint64_t>(bytes.size, 32); ++i) {
-    out += kHex[bytes.data[i] >> 4];
-    out += kHex[bytes.data[i] & 15];
-  }
-  return out;
-}
+std::string printable(plugin::ByteView bytes) { return hex_bytes(as_text(bytes).substr(0, 32)); }
 
 }  // namespace
 

@@ -1,8 +1,8 @@
 #include "v2/store.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "base/numbers.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -105,11 +105,6 @@ bool decode_node(std::string_view record, Node* out) {
   return fields.ok() && out->created != 0 && out->created <= out->modified;
 }
 
-bool parse_index(std::string_view text, uint64_t* out) {
-  const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), *out);
-  return failure == std::errc() && end == text.data() + text.size();
-}
-
 // ---- The stored history
 
 // The indexes that the history covers, inclusive. A refresh has an index but no event.
@@ -145,7 +140,7 @@ bool decode_event(std::string_view key, std::string_view record, Event* out) {
       out->removes_directory = fields.varint() != 0;
   }
   return fields.ok() && is_valid_path(out->path) && out->json.size() != 0 &&
-         parse_index(last_segment(key), &out->index) && key == event_key(out->index);
+         parse_number(last_segment(key), &out->index) && key == event_key(out->index);
 }
 
 }  // namespace
@@ -369,8 +364,8 @@ bool Store::restore(std::string_view key, std::string_view value) {
   if (key == kIndexRecord) {
     const size_t space = value.find(' ');
     uint64_t oldest = 0;
-    if (space == value.npos || !parse_index(value.substr(0, space), &index_) ||
-        !parse_index(value.substr(space + 1), &oldest))
+    if (space == value.npos || !parse_number(value.substr(0, space), &index_) ||
+        !parse_number(value.substr(space + 1), &oldest))
       return false;
     watchers_.reset(oldest);
     return index_ > kInitialIndex && oldest <= index_ + 1 && index_ + 1 - oldest <= Watchers::kHistoryIndexes;

@@ -1,5 +1,6 @@
 #include "libs/io/net/sniff.h"
 
+#include <boost/endian/conversion.hpp>
 #include <string_view>
 
 #include "base/assert.h"
@@ -19,12 +20,6 @@ bool may_become_offer(plugin::ByteView first) {
   return first.size <= kOfferBytes && kOfferMagic.starts_with(as_text(first).substr(0, kOfferMagic.size()));
 }
 
-uint64_t member_of_offer(plugin::ByteView offer) {
-  uint64_t member = 0;
-  for (size_t i = kOfferMagic.size(); i < kOfferBytes; ++i) member = member << 8 | offer.data[i];
-  return member;
-}
-
 }  // namespace
 
 Sniffed sniff(plugin::ByteView first, const SniffOptions& options) {
@@ -33,7 +28,7 @@ Sniffed sniff(plugin::ByteView first, const SniffOptions& options) {
   if (options.allows_tls && first.data[0] == kTlsHandshakeRecord) return {.kind = Kind::kTls};
   bool needs_more = options.allows_offer && may_become_offer(first);
   if (needs_more && first.size == kOfferBytes)
-    return {.kind = Kind::kOffer, .member = member_of_offer(first)};
+    return {.kind = Kind::kOffer, .member = boost::endian::load_big_u64(first.data + kOfferMagic.size())};
   for (plugin::Transport* transport : options.transports) {
     const plugin::Match match = transport->match(first, options.alpn);
     if (match == plugin::Match::kYes) return {.kind = Kind::kTransport, .transport = transport};

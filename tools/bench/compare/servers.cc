@@ -7,9 +7,9 @@
 #include <fstream>
 #include <set>
 
+#include "base/strings.h"
 #include "engine/library.h"
 #include "libs/io/base/sha256.h"
-#include "tools/common/hex.h"
 
 namespace quorate::bench {
 namespace {
@@ -248,7 +248,7 @@ std::string sha256_of_file(const std::string& path) {
   for (std::string part(1 << 20, '\0'); file.read(part.data(), part.size()).gcount() > 0;
        throw_if_interrupted())
     hash->add({part.data(), static_cast<size_t>(file.gcount())});
-  return file.eof() ? tools::hex_bytes(hash->finish()) : "";
+  return file.eof() ? hex_bytes(hash->finish()) : "";
 }
 
 }  // namespace quorate::bench

@@ -4,6 +4,7 @@
 #include <random>
 #include <thread>
 
+#include "base/strings.h"
 #include "libs/io/base/sha256.h"
 #include "tools/ctl/archive/object.h"
 #include "tools/ctl/text.h"
@@ -17,7 +18,7 @@ using Clock = std::chrono::steady_clock;
 std::string sha256_hex(std::string_view bytes) {
   const std::unique_ptr<Sha256> hash = host::new_sha256();
   hash->add(bytes);
-  return tools::hex_bytes(hash->finish());
+  return hex_bytes(hash->finish());
 }
 
 // A bucket with Object Lock requires it. Empty if OpenSSL is configured without MD5.
@@ -150,7 +151,7 @@ void S3Client::sign(Transfer& transfer, const Credentials& credentials) const {
       hmac(key, join({"AWS4-HMAC-SHA256", date, join(scope, "/"), sha256_hex(canonical)}, "\n"));
   transfer.curl->add_header("Authorization: AWS4-HMAC-SHA256 Credential=" + credentials.id + "/" +
                             join(scope, "/") + ", SignedHeaders=" + join(names, ";") +
-                            ", Signature=" + tools::hex_bytes(signature));
+                            ", Signature=" + hex_bytes(signature));
 }
 
 std::string S3Client::advice(const Transfer& transfer, const Credentials& credentials) const {

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/strings.h"
 #include "tools/ctl/keys/commands.h"
 #include "tools/ctl/restore_keys/cluster.h"
 #include "tools/ctl/terminal.h"
@@ -94,7 +95,7 @@ std::string format_line(const Child& child, bool is_long, bool is_hex) {
                            child.size ? format_bytes(*child.size) : "-",
                            child.ttl ? std::to_string(*child.ttl) + "s" : "-"});
   if (is_hex) {
-    for (const char byte : child.name) line.append("\\x").append(tools::hex_bytes({&byte, 1}));
+    for (const char byte : child.name) line.append("\\x").append(hex_bytes({&byte, 1}));
   } else {
     const std::string quoted = go_quote(child.name);
     line += quoted.size() == trimmed(child.name).size() + 2 ? child.name : quoted;

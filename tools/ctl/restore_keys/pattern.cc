@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/strings.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/text.h"
 
@@ -26,8 +27,7 @@ std::string Pattern::for_prefix(std::string_view prefix) {
   std::string text;
   for (const char byte : prefix) {
     const bool is_special = std::string_view("*\\'").find(byte) != text.npos || (text.empty() && byte == '-');
-    text += byte >= ' ' && byte <= '~' && !is_special ? std::string(1, byte)
-                                                      : "\\x" + tools::hex_bytes({&byte, 1});
+    text += byte >= ' ' && byte <= '~' && !is_special ? std::string(1, byte) : "\\x" + hex_bytes({&byte, 1});
   }
   return text + "**";
 }

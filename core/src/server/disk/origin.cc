@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "base/crc32c.h"
+#include "base/strings.h"
 #include "server/disk/data_dir.h"
 #include "server/disk/log_repair.h"
 #include "server/disk/new_member.h"
@@ -20,13 +21,6 @@ constexpr uint64_t kMaxFoundingMembers = 1000;
 constexpr char kRetiredSuffix[] = ".imported";
 // In etcd's log directory. etcd finds no segment behind the marker's name, and so refuses to start.
 constexpr char kRetiredLog[] = "/before-import", kEtcdMarker[] = "/not-for-etcd.wal";
-
-std::string hex(std::string_view bytes) {
-  constexpr char kDigits[] = "0123456789abcdef";
-  std::string out;
-  for (const unsigned char byte : bytes) out.append(1, kDigits[byte >> 4]).append(1, kDigits[byte & 15]);
-  return out;
-}
 
 std::string member_directory(const NodeOptions& node) { return node.data_directory + "/member"; }
 std::string imported_directory(const NodeOptions& node) {
@@ -299,7 +293,7 @@ std::string import_note(const backup::Database& database, const backup::StateRec
 }
 
 std::string restore_note(std::string_view digest, uint64_t bump_revision, std::string_view node_id) {
-  return hex(digest) + " " + std::to_string(bump_revision) + " " + hex(node_id);
+  return hex_bytes(digest) + " " + std::to_string(bump_revision) + " " + hex_bytes(node_id);
 }
 
 bool has_restore_note(FileSystem& files, const NodeOptions& node, std::string_view digest,
@@ -309,7 +303,7 @@ bool has_restore_note(FileSystem& files, const NodeOptions& node, std::string_vi
 
 bool was_restored_with_other_log(FileSystem& files, const std::string& member, std::string_view node_id) {
   const std::string note = read_origin(files, member, kRestoreNote);
-  return !note.empty() && !note.ends_with(" " + hex(node_id));
+  return !note.empty() && !note.ends_with(" " + hex_bytes(node_id));
 }
 
 bool has_restore_path(FileSystem& files, const NodeOptions& node, const std::string& path,

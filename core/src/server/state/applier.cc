@@ -1,6 +1,5 @@
 #include "server/state/applier.h"
 
-#include <charconv>
 #include <utility>
 
 #include "api/ids.h"
@@ -8,6 +7,7 @@
 #include "auth/policy.h"
 #include "auth/tokens.h"
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "server/state/entry_kinds.h"
 #include "server/state/members_record.h"
 #include "server/state/standby_applier.h"
@@ -36,15 +36,6 @@ std::string alarm_key(const Alarms::Alarm& a) {
 }
 std::string member_key(uint64_t id) { return std::string(kMemberRecord) + api::to_hex(id); }
 std::string removed_key(uint64_t id) { return std::string(kRemovedRecord) + api::to_hex(id); }
-
-bool parse_hex(std::string_view text, uint64_t* out) {
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *out, 16);
-  return error == std::errc() && end == text.data() + text.size();
-}
-bool parse_decimal(std::string_view text, int64_t* out) {
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *out);
-  return error == std::errc() && end == text.data() + text.size();
-}
 
 // Only the source changes what a standby copies. A CORRUPT alarm would not stop that, and so is no fence.
 std::optional<api::RpcError> refusal_by_standby(const EntryView& entry) {
@@ -101,7 +92,7 @@ plugin::Status Applier::restore(const mvcc::Recovered& recovered, uint64_t now_n
     if (name.starts_with(kLeasePrefix)) {
       uint64_t id = 0;
       int64_t ttl = 0;
-      if (!parse_hex(name.substr(kLeasePrefix.size()), &id) || !parse_decimal(value, &ttl))
+      if (!parse_number(name.substr(kLeasePrefix.size()), &id, 16) || !parse_number(value, &ttl))
         return damaged(key);
       state_.lessor.grant(static_cast<int64_t>(id), ttl, now_ns);
     } else if (name.starts_with(kAlarmPrefix)) {
@@ -109,8 +100,8 @@ plugin::Status Applier::restore(const mvcc::Recovered& recovered, uint64_t now_n
       const size_t slash = name.find('/');
       Alarms::Alarm alarm;
       int64_t type = 0;
-      if (slash == name.npos || !parse_hex(name.substr(0, slash), &alarm.member) ||
-          !parse_decimal(name.substr(slash + 1), &type))
+      if (slash == name.npos || !parse_number(name.substr(0, slash), &alarm.member, 16) ||
+          !parse_number(name.substr(slash + 1), &type))
         return damaged(key);
       alarm.type = static_cast<AlarmType>(type);
       state_.alarms.activate(alarm);
@@ -121,7 +112,7 @@ plugin::Status Applier::restore(const mvcc::Recovered& recovered, uint64_t now_n
     } else if (name == kStandbyRecord) {
       if (!decode(value, &state_.standby)) return damaged(key);
     } else if (name == kSourceBumpRecord) {
-      if (!parse_decimal(value, &state_.standby.source_bump)) return damaged(key);
+      if (!parse_number(value, &state_.standby.source_bump)) return damaged(key);
     } else if (name == kClusterVersionKey) {
       state_.membership.cluster_version = value;
     }
@@ -324,7 +315,7 @@ void Applier::write_v2(mvcc::Apply& apply, std::string_view bytes, bool answer, 
 
 void Applier::expire_v2(mvcc::Apply& apply, std::string_view bytes, Outcome* out) {
   int64_t time_ns = 0;
-  if (!parse_decimal(bytes, &time_ns) || time_ns < 0) {
+  if (!parse_number(bytes, &time_ns) || time_ns < 0) {
     out->error = api::untranslated("etcdserver: malformed request in a log entry");
   } else if (!refused(false, out)) {
     state_.v2.expire(static_cast<uint64_t>(time_ns),

@@ -1,5 +1,6 @@
 #include "server/state/entry.h"
 
+#include <boost/endian/conversion.hpp>
 #include <cstring>
 
 #include "server/state/entry_kinds.h"
@@ -11,15 +12,6 @@ constexpr uint8_t kHasOrigin = 0x80;    // in the byte of kind
 constexpr uint8_t kHasIdentity = 0x40;  // its size in four bytes, then the identity, behind the origin
 constexpr size_t kOriginSize = 16;
 constexpr size_t kIdentitySizeBytes = 4;
-
-void store(uint64_t value, uint8_t* into) {
-  for (int i = 7; i >= 0; --i, value >>= 8) into[i] = static_cast<uint8_t>(value);
-}
-uint64_t load(const uint8_t* from) {
-  uint64_t value = 0;
-  for (int i = 0; i < 8; ++i) value = value << 8 | from[i];
-  return value;
-}
 
 }  // namespace
 
@@ -53,15 +45,15 @@ plugin::Buffer with_origin(const plugin::Buffer& entry, const Origin& origin) {
   uint8_t* fill = nullptr;
   plugin::Buffer data = plugin::Buffer::allocate(entry.size() + kOriginSize, &fill);
   fill[0] = entry.data()[0] | kHasOrigin;
-  store(origin.member, fill + 1);
-  store(origin.request, fill + 9);
+  boost::endian::store_big_u64(fill + 1, origin.member);
+  boost::endian::store_big_u64(fill + 9, origin.request);
   if (entry.size() > 1) std::memcpy(fill + 1 + kOriginSize, entry.data() + 1, entry.size() - 1);
   return data;
 }
 
 Origin origin_of(const plugin::Buffer& entry) {
   if (entry.size() < 1 + kOriginSize || (entry.data()[0] & kHasOrigin) == 0) return {};
-  return {load(entry.data() + 1), load(entry.data() + 9)};
+  return {boost::endian::load_big_u64(entry.data() + 1), boost::endian::load_big_u64(entry.data() + 9)};
 }
 
 std::optional<EntryView> decode_entry(const plugin::Buffer& data) {

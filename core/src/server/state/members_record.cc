@@ -2,6 +2,7 @@
 
 #include <charconv>
 
+#include "base/numbers.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -89,9 +90,7 @@ bool overlay_members(const std::vector<std::pair<std::string, std::string>>& met
       membership->set(std::move(info));
     } else if (name.starts_with(kRemovedRecord)) {
       uint64_t id = 0;
-      const std::string_view hex = name.substr(kRemovedRecord.size());
-      const auto [end, error] = std::from_chars(hex.data(), hex.data() + hex.size(), id, 16);
-      if (error != std::errc() || end != hex.data() + hex.size()) return false;
+      if (!parse_number(name.substr(kRemovedRecord.size()), &id, 16)) return false;
       membership->remove(id, decode_removed(value));
     }
   }
