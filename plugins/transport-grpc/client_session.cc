@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "grpc_text.h"
+#include "quorate/plugin/base64.h"
 #include "quorate/plugin/bytes.h"
 
 namespace quorate::grpc {
@@ -133,9 +134,9 @@ void ClientSessionImpl::field(Call* base, std::string_view name, std::string_vie
   } else if (name == "grpc-message") {
     call->fields_.keep(HeaderBlock::kMessage, value);
   } else if (is_binary_header(name)) {
-    uint8_t* into = call->fields_.add_room(name, value.size());
-    int64_t size = base64_decode(value, into);
-    call->fields_.shrink_last(size < 0 ? 0 : static_cast<uint64_t>(size));
+    uint8_t* into = call->fields_.add_room(name, plugin::max_decoded_size(value));
+    const std::optional<size_t> size = plugin::decode_base64(value, reinterpret_cast<char*>(into));
+    call->fields_.shrink_last(size.value_or(0));
   } else if (!is_reserved_header(name)) {
     call->fields_.add(name, value);
   }
@@ -173,7 +174,7 @@ void ClientSessionImpl::stream_over(Call* base, uint32_t error, bool peer_reset)
   } else {
     end(call, peer_reset || error == NGHTTP2_REFUSED_STREAM ? EndCause::kCancelled : EndCause::kProtocolError,
         code_of_http2_error(error),
-        std::string("stream terminated by RST_STREAM with error code: ") + http2_error_name(error));
+        std::string("stream terminated by RST_STREAM with error code: ") + nghttp2_http2_strerror(error));
   }
   detach(call);
   finish_drain();

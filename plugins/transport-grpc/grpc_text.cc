@@ -1,9 +1,11 @@
 #include "grpc_text.h"
 
+#include <charconv>
 #include <cstdio>
 #include <cstring>
 #include <limits>
 
+#include "quorate/plugin/base64.h"
 #include "quorate/plugin/json_string.h"
 
 namespace quorate::grpc {
@@ -22,26 +24,11 @@ constexpr Unit kUnits[] = {{'n', 1},
                            {'H', 3'600'000'000'000}};
 
 constexpr char kHex[] = "0123456789ABCDEF";
-constexpr char kBase64[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 void percent_byte(uint8_t byte, std::string* into) {
   into->push_back('%');
   into->push_back(kHex[byte >> 4]);
   into->push_back(kHex[byte & 15]);
-}
-
-int hex_value(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-int base64_value(char c) {
-  if (c >= 'A' && c <= 'Z') return c - 'A';
-  if (c >= 'a' && c <= 'z') return c - 'a' + 26;
-  if (c >= '0' && c <= '9') return c - '0' + 52;
-  return c == '+' ? 62 : c == '/' ? 63 : -1;
 }
 
 }  // namespace
@@ -102,47 +89,19 @@ void percent_encode(std::string_view text, std::string* into) {
 std::string percent_decode(std::string_view text) {
   std::string out;
   for (uint64_t i = 0; i < text.size(); ++i) {
-    int high = -1, low = -1;
-    if (text[i] == '%' && i + 2 < text.size()) {
-      high = hex_value(text[i + 1]);
-      low = hex_value(text[i + 2]);
+    auto byte = static_cast<uint8_t>(text[i]);
+    if (byte == '%' && i + 2 < text.size()) {
+      const char* const end = text.data() + i + 3;
+      if (uint8_t value = 0; std::from_chars(end - 2, end, value, 16).ptr == end) byte = value, i += 2;
     }
-    if (high < 0 || low < 0) {
-      out.push_back(text[i]);
-    } else {
-      out.push_back(static_cast<char>(high * 16 + low));
-      i += 2;
-    }
+    out.push_back(static_cast<char>(byte));
   }
   return out;
 }
 
 void base64_encode(std::string_view bytes, std::string* into) {
-  uint32_t bits = 0, count = 0;
-  for (char c : bytes) {
-    bits = bits << 8 | static_cast<uint8_t>(c);
-    for (count += 8; count >= 6; count -= 6) into->push_back(kBase64[bits >> (count - 6) & 63]);
-  }
-  if (count != 0) into->push_back(kBase64[bits << (6 - count) & 63]);
-}
-
-int64_t base64_decode(std::string_view text, uint8_t* into) {
-  if (text.size() % 4 == 0 && !text.empty() && text.back() == '=') {
-    text.remove_suffix(text[text.size() - 2] == '=' ? 2 : 1);
-  }
-  if (text.size() % 4 == 1) return -1;
-  uint32_t bits = 0, count = 0;
-  int64_t written = 0;
-  for (char c : text) {
-    int value = base64_value(c);
-    if (value < 0) return -1;
-    bits = bits << 6 | static_cast<uint32_t>(value);
-    count += 6;
-    if (count < 8) continue;
-    count -= 8;
-    into[written++] = static_cast<uint8_t>(bits >> count);
-  }
-  return written;
+  plugin::append_base64(bytes, into);
+  while (into->ends_with('=')) into->pop_back();
 }
 
 std::string quoted(std::string_view text) {
@@ -202,24 +161,6 @@ GrpcCode code_of_http_status(uint32_t status) {
     default:
       return kGrpcUnknown;
   }
-}
-
-const char* http2_error_name(uint32_t error) {
-  constexpr const char* kNames[] = {"NO_ERROR",
-                                    "PROTOCOL_ERROR",
-                                    "INTERNAL_ERROR",
-                                    "FLOW_CONTROL_ERROR",
-                                    "SETTINGS_TIMEOUT",
-                                    "STREAM_CLOSED",
-                                    "FRAME_SIZE_ERROR",
-                                    "REFUSED_STREAM",
-                                    "CANCEL",
-                                    "COMPRESSION_ERROR",
-                                    "CONNECT_ERROR",
-                                    "ENHANCE_YOUR_CALM",
-                                    "INADEQUATE_SECURITY",
-                                    "HTTP_1_1_REQUIRED"};
-  return error < sizeof kNames / sizeof *kNames ? kNames[error] : "UNKNOWN_ERROR";
 }
 
 bool is_reserved_header(std::string_view name) {

@@ -35,15 +35,12 @@ std::string percent_decode(std::string_view text);
 
 // Without padding.
 void base64_encode(std::string_view bytes, std::string* into);
-// With padding or without; strict otherwise. Writes at most size*3/4 bytes; -1: malformed, else how many.
-int64_t base64_decode(std::string_view text, uint8_t* into);
 
 // Go's %q of a string, for error texts that must read as grpc-go's.
 std::string quoted(std::string_view text);
 
 GrpcCode code_of_http2_error(uint32_t error);
 GrpcCode code_of_http_status(uint32_t status);
-const char* http2_error_name(uint32_t error);
 
 inline bool is_binary_header(std::string_view name) {
   return name.size() >= 4 && name.compare(name.size() - 4, 4, "-bin") == 0;

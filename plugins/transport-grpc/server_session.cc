@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "grpc_text.h"
+#include "quorate/plugin/base64.h"
 #include "quorate/plugin/bytes.h"
 #include "quorate/plugin/prefetch.h"
 #include "quorate/plugin/transport_room.h"
@@ -575,10 +576,10 @@ void ServerSession::metadata_field(std::string_view name, std::string_view value
     head.fields.add(name, value);
     return;
   }
-  uint8_t* into = head.fields.add_room(name, value.size());
-  int64_t size = base64_decode(value, into);
-  head.fields.shrink_last(size < 0 ? 0 : static_cast<uint64_t>(size));
-  if (size >= 0) return;
+  uint8_t* into = head.fields.add_room(name, plugin::max_decoded_size(value));
+  const std::optional<size_t> size = plugin::decode_base64(value, reinterpret_cast<char*>(into));
+  head.fields.shrink_last(size.value_or(0));
+  if (size) return;
   head.error = {true, 400, kGrpcInternal,
                 "malformed binary metadata " + quoted(value.substr(0, 256)) + " in header " +
                     quoted(name.substr(0, 256)) + ": illegal base64 data"};
@@ -708,7 +709,7 @@ void ServerSession::stream_over(Call* base, uint32_t error, bool peer_reset) {
       end(call, EndCause::kCancelled, kGrpcCancelled, "context canceled");
     } else {
       end(call, EndCause::kProtocolError, code_of_http2_error(error),
-          std::string("the stream was reset: ") + http2_error_name(error));
+          std::string("the stream was reset: ") + nghttp2_http2_strerror(error));
     }
   }
   detach(call);

@@ -555,7 +555,7 @@ int SessionCore::frame_not_sent(const nghttp2_frame& frame, int error) {
 
 void SessionCore::log_goaway(uint32_t error, std::string_view why) {
   plugin::log_close(connection_.get(), std::string("transport-grpc: GOAWAY ")
-                                           .append(http2_error_name(error))
+                                           .append(nghttp2_http2_strerror(error))
                                            .append(why.empty() ? "" : ": ")
                                            .append(why));
 }
