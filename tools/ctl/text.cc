@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "base/numbers.h"
+#include "base/time_text.h"
 #include "quorate/plugin/base64.h"
 #include "tools/ctl/unicode.h"
 #include "wire/go_json.h"
@@ -43,13 +44,6 @@ std::optional<Number> to_number(std::string_view text, int base) {
   if (text.starts_with('+')) text.remove_prefix(1);
   Number number = 0;
   return parse_number(text, &number, base) ? std::optional(number) : std::nullopt;
-}
-
-// `count` divided by `unit`, a power of ten, without trailing zeros.
-std::string decimal(uint64_t count, uint64_t unit) {
-  std::string fraction = std::to_string(unit + count % unit).substr(1);
-  fraction.erase(fraction.find_last_not_of('0') + 1);
-  return std::to_string(count / unit) + (fraction.empty() ? "" : ".") + fraction;
 }
 
 }  // namespace
@@ -123,16 +117,7 @@ std::optional<int64_t> to_int(std::string_view text, int base) { return to_numbe
 std::optional<uint64_t> to_uint(std::string_view text, int base) { return to_number<uint64_t>(text, base); }
 
 std::string format_duration(std::chrono::nanoseconds duration) {
-  constexpr uint64_t kSecond = 1'000'000'000, kMinute = 60 * kSecond, kHour = 60 * kMinute;
-  if (duration.count() <= 0) return "0s";
-  const auto ns = static_cast<uint64_t>(duration.count());
-  if (ns < 1000) return std::to_string(ns) + "ns";
-  if (ns < 1'000'000) return decimal(ns, 1000) + "µs";
-  if (ns < kSecond) return decimal(ns, 1'000'000) + "ms";
-  std::string out;
-  if (ns >= kHour) out += std::to_string(ns / kHour) + "h";
-  if (ns >= kMinute) out += std::to_string(ns % kHour / kMinute) + "m";
-  return out + decimal(ns % kMinute, kSecond) + "s";
+  return go_duration(std::max<int64_t>(duration.count(), 0));
 }
 
 std::string format_bytes(uint64_t bytes) {

@@ -1,9 +1,8 @@
 #include "v2/response.h"
 
-#include <chrono>
-#include <cstdio>
 #include <utility>
 
+#include "base/time_text.h"
 #include "v2/request.h"
 #include "wire/go_json.h"
 #include "wire/reader.h"
@@ -100,14 +99,7 @@ void append_string(std::string_view text, std::string* out) {
 }
 
 void append_time(uint64_t unix_ns, std::string* out) {
-  const uint64_t seconds = unix_ns / kSecondNs;
-  const std::chrono::year_month_day date{std::chrono::sys_days{std::chrono::days{seconds / 86400}}};
-  const auto of_day = static_cast<unsigned>(seconds % 86400);
-  char text[64];
-  std::snprintf(text, sizeof text, "\"%04d-%02u-%02uT%02u:%02u:%02u.%09u", static_cast<int>(date.year()),
-                static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()), of_day / 3600,
-                of_day / 60 % 60, of_day % 60, static_cast<unsigned>(unix_ns % kSecondNs));
-  *out += text;
+  out->append("\"").append(utc_time_of_ns(unix_ns, 9)).pop_back();
   while (out->back() == '0') out->pop_back();
   if (out->back() == '.') out->pop_back();
   *out += "Z\"";

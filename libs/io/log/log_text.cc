@@ -1,8 +1,8 @@
 // How a line looks, and the words of the log's flags.
 #include <algorithm>
 #include <cstdio>
-#include <ctime>
 
+#include "base/time_text.h"
 #include "libs/io/log/log_file.h"
 #include "quorate/plugin/json_string.h"
 
@@ -86,16 +86,7 @@ std::string json_fields(const std::vector<std::pair<std::string, std::string>>& 
   return out + "}";
 }
 
-std::string timestamp(uint64_t unix_ns) {
-  auto seconds = static_cast<time_t>(unix_ns / 1'000'000'000);
-  tm parts{};
-  gmtime_r(&seconds, &parts);
-  char text[64];
-  std::snprintf(text, sizeof text, "%04d-%02d-%02dT%02d:%02d:%02d.%06uZ", parts.tm_year + 1900,
-                parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec,
-                static_cast<unsigned>(unix_ns % 1'000'000'000 / 1000));
-  return text;
-}
+std::string timestamp(uint64_t unix_ns) { return utc_time_of_ns(unix_ns, 6); }
 
 std::string format_line(LogFormat format, LogLevel level, uint64_t unix_ns, std::string_view caller,
                         std::string_view message, std::string_view fields_json) {

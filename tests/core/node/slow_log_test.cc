@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/time_text.h"
 #include "support/fake_connection.h"
 #include "support/node_rig.h"
 
@@ -26,7 +27,7 @@ TEST(GoDuration, IsPrintedAsGoDoes) {
       {60'000'000'000, "1m0s"},
       {3'661'500'000'000, "1h1m1.5s"},
   };
-  for (const auto& [ns, text] : kCases) EXPECT_EQ(server::go_duration(ns), text);
+  for (const auto& [ns, text] : kCases) EXPECT_EQ(go_duration(ns), text);
 }
 
 // Every look at it finds so much more time gone.

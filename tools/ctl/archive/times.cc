@@ -6,6 +6,7 @@
 #include <ctime>
 #include <filesystem>
 
+#include "base/time_text.h"
 #include "libs/settings/flags_values.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/text.h"
@@ -109,11 +110,7 @@ int64_t parse_time(std::string_view text, int64_t now) {
 
 std::string format_time(int64_t time_ns) {
   const int64_t millis = std::max<int64_t>(time_ns - 1, 0) / 1'000'000 + 1;
-  const time_t seconds = millis / 1000;
-  tm fields{};
-  char text[32];
-  const size_t size = strftime(text, sizeof text, "%FT%T.", gmtime_r(&seconds, &fields));
-  return std::string(text, size) + std::to_string(1000 + millis % 1000).substr(1) + "Z";
+  return utc_time_of_ns(static_cast<uint64_t>(millis) * 1'000'000, 3);
 }
 
 }  // namespace quorate::ctl::archive

@@ -4,6 +4,7 @@
 #include <ctime>
 #include <tuple>
 
+#include "base/time_text.h"
 #include "tools/ctl/text.h"
 
 namespace quorate::ctl::status {
@@ -166,13 +167,7 @@ std::string label_of(const Member& member) {
                                                                : go_quote(member.name);
 }
 
-std::string format_time(int64_t unix_s) {
-  const auto seconds = static_cast<time_t>(unix_s);
-  tm parts{};
-  char text[64] = "";
-  if (gmtime_r(&seconds, &parts) != nullptr) strftime(text, sizeof text, "%FT%TZ", &parts);
-  return text;
-}
+std::string format_time(int64_t unix_s) { return utc_time(unix_s); }
 
 std::string format_date(int64_t unix_s) {
   const std::string time = format_time(unix_s);

@@ -1,11 +1,10 @@
 #include "server/replication/slow_log.h"
 
-#include <chrono>
-#include <cstdio>
 #include <vector>
 
 #include "api/messages.h"
 #include "auth/identity.h"
+#include "base/time_text.h"
 #include "quorate/plugin/bytes.h"
 #include "server/state/entry.h"
 #include "server/state/entry_kinds.h"
@@ -19,20 +18,6 @@ namespace quorate::server {
 namespace {
 
 using api::MethodId;
-
-// etcd's layout of a time, in UTC.
-std::string time_text(uint64_t unix_ns) {
-  using namespace std::chrono;
-  const auto seconds = unix_ns / 1'000'000'000;
-  const sys_days day{days{seconds / 86400}};
-  const year_month_day date{day};
-  const auto of_day = static_cast<unsigned>(seconds % 86400);
-  char text[64];
-  std::snprintf(text, sizeof text, "%04d-%02u-%02uT%02u:%02u:%02u.%06uZ", static_cast<int>(date.year()),
-                static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()), of_day / 3600,
-                of_day / 60 % 60, of_day % 60, static_cast<unsigned>(unix_ns % 1'000'000'000 / 1000));
-  return text;
-}
 
 // A request in short, without values. What does not decode is not shown.
 std::string summary(const wire::MessageTable& table, void* message, std::string_view bytes,
@@ -87,27 +72,6 @@ LogField steps_field(const telemetry::Steps& steps) {
 
 }  // namespace
 
-std::string go_duration(uint64_t ns) {
-  std::string text;
-  uint64_t unit = 1'000'000'000;
-  const char* name = "s";
-  if (ns < 1'000) {
-    return ns == 0 ? "0s" : std::to_string(ns) + "ns";
-  } else if (ns < 1'000'000) {
-    unit = 1'000, name = "\xc2\xb5s";
-  } else if (ns < unit) {
-    unit = 1'000'000, name = "ms";
-  } else if (const uint64_t minutes = ns / (60 * unit); minutes > 0) {
-    if (minutes >= 60) text = std::to_string(minutes / 60) + "h";
-    text += std::to_string(minutes % 60) + "m";
-    ns %= 60 * unit;
-  }
-  text += std::to_string(ns / unit);
-  std::string rest = std::to_string(unit + ns % unit).substr(1);
-  rest.erase(rest.find_last_not_of('0') + 1);
-  return text + (rest.empty() ? "" : "." + rest) + name;
-}
-
 void SlowLog::slow_unary(const TimedCall& call) {
   const plugin::Buffer& request = call.request;
   const Answer* const response = call.response;
@@ -138,7 +102,7 @@ void SlowLog::slow_unary(const TimedCall& call) {
       request_count = request_size = response_count = response_size = -1;
   }
   log_warn(&log_, "request stats",
-           {{"start time", time_text(wall_.unix_ns() - call.steps.total_ns())},
+           {{"start time", utc_time_of_ns(wall_.unix_ns() - call.steps.total_ns(), 6)},
             {"time spent", go_duration(call.took_ns)},
             {"remote", std::string_view(call.remote.chars(), call.remote.size)},
             {"response type", call.method.path},

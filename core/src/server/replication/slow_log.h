@@ -18,9 +18,6 @@
 
 namespace quorate::server {
 
-// As Go prints a time.Duration: "1.5s", "301.25ms", "1m40s".
-std::string go_duration(uint64_t ns);
-
 // What a call was answered with.
 struct Answer {
   const plugin::Buffer& bytes;  // all of it; where it left bit by bit, what it says beside its records

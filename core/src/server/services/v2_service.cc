@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "base/time_text.h"
 #include "peer/hello.h"
 #include "server/services/services.h"
 #include "v2/store.h"
