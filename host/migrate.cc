@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "libs/loader/loader_file.h"
+#include "libs/io/base/open_file.h"
 #include "libs/offline/session.h"
 #include "libs/process/output.h"
 #include "quorate/migrate.h"

@@ -170,23 +170,7 @@ Status read_all(const std::string& path, const OpenFile& file, Each each) {
   return check_size(path, file);
 }
 
-bool write_all(int fd, const uint8_t* data, size_t size) {
-  while (size != 0) {
-    ssize_t n = write(fd, data, size);
-    if (n < 0 && errno != EINTR) return false;
-    if (n > 0) {
-      data += n;
-      size -= static_cast<size_t>(n);
-    }
-  }
-  return true;
-}
-
 }  // namespace
-
-OpenFile::~OpenFile() {
-  if (fd_ >= 0) close(fd_);
-}
 
 Status open_safely(const std::string& path, OpenFile* out) { return Walk(path, false, nullptr).run(out); }
 
@@ -212,7 +196,7 @@ Status copy_sealed(const std::string& path, const OpenFile& file, OpenFile* copy
   const std::unique_ptr<Sha256> hash = sha256 == nullptr ? nullptr : new_sha256();
   Status status = read_all(path, file, [&](const uint8_t* data, size_t size) {
     if (hash) hash->add(as_text({data, size}));
-    return write_all(memory.get(), data, size);
+    return write_all(memory.get(), as_text({data, size}));
   });
   if (!status.ok()) return status;
   if (fcntl(memory.get(), F_ADD_SEALS, F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE) != 0)

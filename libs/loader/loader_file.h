@@ -5,28 +5,10 @@
 
 #include <string>
 
+#include "libs/io/base/open_file.h"
 #include "libs/loader/loader_refusals.h"
 
 namespace quorate::host {
-
-// Owns a descriptor.
-class OpenFile {
- public:
-  OpenFile() = default;
-  explicit OpenFile(int fd) : fd_(fd) {}
-  OpenFile(OpenFile&& o) noexcept : fd_(std::exchange(o.fd_, -1)) {}
-  OpenFile& operator=(OpenFile o) noexcept {
-    std::swap(fd_, o.fd_);
-    return *this;
-  }
-  ~OpenFile();
-  int get() const { return fd_; }
-  // Where the kernel shows the file under this descriptor; names the same inode whatever happens to its path.
-  std::string proc_path() const { return "/proc/self/fd/" + std::to_string(fd_); }
-
- private:
-  int fd_ = -1;
-};
 
 // Opens a regular file for reading. Safe: the file and every folder on the way belong to root or to the user
 // that this process runs as, and nobody else may write there (a group other than root's and the process' own,

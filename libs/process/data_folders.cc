@@ -8,7 +8,7 @@
 #include <filesystem>
 
 #include "libs/io/base/machine.h"
-#include "libs/loader/loader_file.h"
+#include "libs/io/base/open_file.h"
 #include "libs/process/service_user.h"
 #include "libs/process/startup_errors.h"
 #include "quorate/offline.h"

@@ -1,7 +1,6 @@
 #include "libs/settings/flags_values.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <utility>
 
 #include "libs/command_line/command_line.h"
@@ -79,21 +78,6 @@ std::optional<int64_t> parse_duration(std::string_view text) {
 std::string join_list(std::vector<std::string> items) {
   std::erase(items, "");
   return join(items, ",");
-}
-
-std::string in_quotes(std::string_view text) {
-  std::string out = "\"";
-  for (char c : text) {
-    if (c == '"' || c == '\\') out += '\\';
-    if (static_cast<unsigned char>(c) >= 0x20 && c != 0x7f) {
-      out += c;
-      continue;
-    }
-    char hex[8];
-    std::snprintf(hex, sizeof hex, "\\x%02x", static_cast<unsigned char>(c));
-    out += hex;
-  }
-  return out + "\"";
 }
 
 namespace {

@@ -52,7 +52,5 @@ std::optional<int64_t> parse_signed(std::string_view text);
 std::optional<int64_t> parse_duration(std::string_view text);  // nanoseconds
 inline std::vector<std::string> split_list(std::string_view text) { return split(text, ','); }
 std::string join_list(std::vector<std::string> items);  // with commas, without the empty items
-// `text` in double quotes, control characters escaped: for messages.
-std::string in_quotes(std::string_view text);
 
 }  // namespace quorate::host

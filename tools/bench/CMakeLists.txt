@@ -8,8 +8,8 @@ quorate_need_library(QUORATE_BENCH_NGHTTP2 nghttp2)
 # The library holds everything but main(), for the tests.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
-add_library(quorate_bench STATIC ${sources})
-target_include_directories(quorate_bench PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
+add_library(quorate_bench STATIC ${sources} $<TARGET_OBJECTS:quorate_x509>)
+target_include_directories(quorate_bench PUBLIC ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR})
 target_compile_definitions(quorate_bench PRIVATE
   QUORATE_VERSION="${PROJECT_VERSION}" QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
 # In every build: the client shares its cores with the server that it measures.

@@ -10,6 +10,7 @@
 
 #include "base/numbers.h"
 #include "libs/command_line/command_line.h"
+#include "libs/io/base/scratch_directory.h"
 #include "libs/loader/loader.h"
 #include "tools/check/runner.h"
 #include "tools/check/suite.h"
@@ -186,41 +187,27 @@ Invocation parse(const std::vector<std::string>& arguments) {
   return in;
 }
 
-class ScratchDirectory {
- public:
-  ScratchDirectory() {
-    const char* given = std::getenv("TMPDIR");
-    const std::string parent = given != nullptr && *given != 0 ? given : "/var/tmp";
-    path_ = std::filesystem::weakly_canonical(std::filesystem::absolute(parent)) / "quorate-check-XXXXXX";
-    if (mkdtemp(path_.data()) == nullptr)
-      throw std::runtime_error("cannot create a directory in " + parent + ": " + std::strerror(errno) +
-                               "; set TMPDIR");
-  }
-  ~ScratchDirectory() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path_, ignored);
-  }
-  const std::string& path() const { return path_; }
+std::string scratch_parent() {
+  const char* given = std::getenv("TMPDIR");
+  return std::filesystem::weakly_canonical(
+      std::filesystem::absolute(given != nullptr && *given != 0 ? given : "/var/tmp"));
+}
 
-  // On a full disk, a sound engine would seem to break its contracts.
-  void require_space(uint64_t mib) const {
-    std::error_code unknown;
-    const uint64_t free_mib = std::filesystem::space(path_, unknown).available >> 20;
-    if (free_mib < mib)
-      throw std::runtime_error("the checks need " + std::to_string(mib) + " MiB in " +
-                               std::filesystem::path(path_).parent_path().string() + ", which has " +
-                               std::to_string(free_mib) + " MiB free; set TMPDIR to a larger disk");
-  }
-
- private:
-  std::string path_;
-};
+// On a full disk, a sound engine would seem to break its contracts.
+void require_space(uint64_t mib) {
+  std::error_code unknown;
+  const uint64_t free_mib = std::filesystem::space(scratch_parent(), unknown).available >> 20;
+  if (free_mib < mib)
+    throw std::runtime_error("the checks need " + std::to_string(mib) + " MiB in " + scratch_parent() +
+                             ", which has " + std::to_string(free_mib) +
+                             " MiB free; set TMPDIR to a larger disk");
+}
 
 // Only children run the plugin's code. `on_load_error` gives the verdict if the loader refuses the file.
 Outcome run_check(const Invocation& in, const std::function<void(const Target&)>& check,
                   void (*on_load_error)(const std::string&) = fail) {
-  const ScratchDirectory directory;
-  if (in.request.kind == plugin::Kind::kStorage) directory.require_space(in.target.thorough ? 2048 : 256);
+  const host::ScratchDirectory directory(scratch_parent(), "quorate-check-", "; set TMPDIR");
+  if (in.request.kind == plugin::Kind::kStorage) require_space(in.target.thorough ? 2048 : 256);
   const auto load = [&] {
     static Host* const services = plugin::make<Host>().detach();
     const host::LoadedPlugin* loaded = nullptr;

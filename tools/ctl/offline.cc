@@ -5,8 +5,8 @@
 #include <filesystem>
 #include <list>
 
+#include "libs/io/base/open_file.h"
 #include "libs/io/base/sha256.h"
-#include "libs/loader/loader_file.h"
 #include "libs/offline/restore.h"
 #include "libs/offline/session.h"
 #include "libs/process/data_folders.h"

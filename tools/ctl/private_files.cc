@@ -8,7 +8,7 @@
 #include <cstdio>
 #include <cstring>
 
-#include "libs/loader/loader_file.h"
+#include "libs/io/base/open_file.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/text.h"
 
@@ -30,10 +30,8 @@ void write_and_rename(const std::filesystem::path& path, const std::string& text
   unlink(partial.c_str());
   const host::OpenFile folder(open(path.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   const host::OpenFile file(open(partial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  errno = file.get() < 0 ? errno : ENOSPC;  // the cause of a short write
-  if (file.get() >= 0 && write(file.get(), text.data(), text.size()) == std::ssize(text) &&
-      fsync(file.get()) == 0 && move(partial.c_str(), path.c_str()) == 0 &&
-      (fsync(folder.get()) == 0 || errno == EINVAL))
+  if (file.get() >= 0 && host::write_all(file.get(), text) && fsync(file.get()) == 0 &&
+      move(partial.c_str(), path.c_str()) == 0 && (fsync(folder.get()) == 0 || errno == EINVAL))
     return;
   const std::string cause = strerror(errno);
   unlink(partial.c_str());

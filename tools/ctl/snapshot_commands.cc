@@ -7,6 +7,7 @@
 #include "auth/auth_store.h"
 #include "backup/database.h"
 #include "libs/io/base/machine.h"
+#include "libs/io/base/scratch_directory.h"
 #include "libs/io/base/sha256.h"
 #include "libs/offline/restore.h"
 #include "server/disk/origin.h"
@@ -58,33 +59,18 @@ SnapshotDetails read_details(const std::string& path) {
 }
 
 // A directory that is removed at the end, also after SIGINT or SIGTERM.
-class ScratchDirectory {
+class ScratchDirectory : public host::ScratchDirectory {
  public:
   // `also_remove`: a partial file, for after a signal.
   ScratchDirectory(const std::string& parent, const std::string& also_remove)
-      : path_(create_in(parent)), signals_([this, also_remove](int) {
+      : host::ScratchDirectory(parent, "quorate-copy-"), signals_([this, also_remove](int) {
           unlink(also_remove.c_str());
           remove();
           _exit(kInterrupted);
         }) {}
-  ~ScratchDirectory() { remove(); }
-  const std::string& path() const { return path_; }
+  ~ScratchDirectory() { remove(); }  // while signals are still handled
 
  private:
-  static std::string create_in(const std::string& parent) {
-    std::string path = std::filesystem::absolute(parent) / "quorate-copy-XXXXXX";
-    if (mkdtemp(path.data()) == nullptr)
-      throw std::system_error(errno, std::generic_category(),
-                              "cannot create a directory in " + go_quote(parent));
-    return path;
-  }
-  void remove() const {
-    std::error_code ignored;
-    // After a signal, another thread may still add files.
-    for (int attempt = 0; attempt < 3; ++attempt) std::filesystem::remove_all(path_, ignored);
-  }
-
-  const std::string path_;
   const SignalHandler signals_;
 };
 

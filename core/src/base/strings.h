@@ -16,5 +16,9 @@ std::string lower_case(std::string_view text);
 std::string upper_case(std::string_view text);
 // Two lower-case digits for each byte.
 std::string hex_bytes(std::string_view bytes);
+// In double quotes, with control characters escaped: for messages.
+std::string in_quotes(std::string_view text);
+// The same for bytes that may be no text. It escapes all but ASCII, and shows at most `max_bytes`.
+std::string bytes_in_quotes(std::string_view bytes, size_t max_bytes);
 
 }  // namespace quorate

@@ -207,10 +207,10 @@ Verdict judge(std::string_view path, const Include& inc) {
   if (starts_with(path, "libs/x509/")) return judge_x509(inc);
   if (starts_with(inc.name, "libs/x509/"))
     return starts_with(path, "plugins/auth-tls/") || path == "client/src/tls.cc" ||
-                   starts_with(path, "tools/ctl/local_cluster/") || starts_with(path, "tools/ctl/setup/") ||
-                   starts_with(path, "tests/")
+                   path == "tools/bench/client/socket.cc" || starts_with(path, "tools/ctl/local_cluster/") ||
+                   starts_with(path, "tools/ctl/setup/") || starts_with(path, "tests/")
                ? Verdict()
-               : "only auth-tls, the client's tls.cc, setup and local-cluster use libs/x509/";
+               : "only auth-tls, the client's tls.cc, setup, local-cluster and the benchmark use libs/x509/";
   if (starts_with(inc.name, "libs/") &&
       (starts_with(path, "core/") || starts_with(path, "plugins/") || starts_with(path, "libs/raftlib/")))
     return "the core and the plugins include no other library of libs/";

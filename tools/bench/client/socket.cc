@@ -3,7 +3,6 @@
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <poll.h>
@@ -15,6 +14,7 @@
 #include <cstring>
 
 #include "base.h"
+#include "libs/x509/issue.h"
 
 namespace quorate::bench {
 namespace {
@@ -82,35 +82,11 @@ TlsContext make_tls_context(const TlsOptions& options) {
 }
 
 void write_certificate(const std::string& cert_path, const std::string& key_path) {
-  const auto require = [](bool done) {
-    if (!done) throw Failure("cannot create a certificate: " + openssl_error());
-  };
-  const std::shared_ptr<EVP_PKEY> key(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"), EVP_PKEY_free);
-  const std::shared_ptr<X509> owner(X509_new(), X509_free);
-  X509* cert = owner.get();
-  require(key != nullptr && cert != nullptr);
-  X509_set_version(cert, X509_VERSION_3);
-  ASN1_INTEGER_set(X509_get_serialNumber(cert), 1);
-  X509_gmtime_adj(X509_getm_notBefore(cert), -3600);
-  X509_gmtime_adj(X509_getm_notAfter(cert), 30 * 86400);
-  const std::shared_ptr<X509_NAME> name(X509_NAME_new(), X509_NAME_free);
-  X509_NAME_add_entry_by_txt(name.get(), "CN", MBSTRING_ASC,
-                             reinterpret_cast<const uint8_t*>("quorate-bench"), -1, -1, 0);
-  require(X509_set_subject_name(cert, name.get()) == 1 && X509_set_issuer_name(cert, name.get()) == 1);
-  require(X509_set_pubkey(cert, key.get()) == 1);
-  const std::shared_ptr<X509_EXTENSION> address(
-      X509V3_EXT_conf_nid(nullptr, nullptr, NID_subject_alt_name, "IP:127.0.0.1"), X509_EXTENSION_free);
-  require(address != nullptr && X509_add_ext(cert, address.get(), -1) == 1);
-  require(X509_sign(cert, key.get(), EVP_sha256()) > 0);
-  const std::shared_ptr<BIO> cert_file(BIO_new_file(cert_path.c_str(), "w"), BIO_free);
-  const std::shared_ptr<BIO> key_file(BIO_new_file(key_path.c_str(), "w"), BIO_free);
-  require(cert_file != nullptr && key_file != nullptr && PEM_write_bio_X509(cert_file.get(), cert) == 1 &&
-          PEM_write_bio_PrivateKey(key_file.get(), key.get(), nullptr, nullptr, 0, nullptr, nullptr) == 1);
-}
-
-void Socket::Descriptor::reset(int fd) {
-  if (value >= 0) close(value);
-  value = fd;
+  std::string cert, key;
+  if (!x509::make_self_signed({"127.0.0.1"}, time(nullptr), 1, &cert, &key))
+    throw Failure("cannot create a certificate: " + openssl_error());
+  write_file(cert_path, cert);
+  write_file(key_path, key);
 }
 
 Socket::Socket(const Endpoint& endpoint, const TlsContext& tls, std::string_view alpn, uint64_t timeout_ns)
@@ -133,7 +109,7 @@ bool Socket::wait(short events, uint64_t deadline) const {
 // Returns an errno, or 0.
 int Socket::try_connect(const void* address, size_t size, uint64_t deadline) {
   const auto* generic = static_cast<const sockaddr*>(address);
-  fd_.reset(socket(generic->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  fd_ = host::OpenFile(socket(generic->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (fd() < 0) return errno;
   if (::connect(fd(), generic, size) == 0) return 0;
   if (errno != EINPROGRESS) return errno;

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base.h"
+#include "libs/io/base/open_file.h"
 
 struct ssl_ctx_st;
 struct ssl_st;
@@ -45,7 +46,7 @@ class Socket {
   // Blocks until the connection and its handshake are complete. Nothing else blocks.
   Socket(const Endpoint& endpoint, const TlsContext& tls, std::string_view alpn, uint64_t timeout_ns);
 
-  int fd() const { return fd_.value; }
+  int fd() const { return fd_.get(); }
   // Both return 0 if they would block.
   size_t write(std::string_view bytes);
   size_t read(char* buffer, size_t size);
@@ -54,15 +55,6 @@ class Socket {
   [[noreturn]] void fail(const std::string& what) const;
 
  private:
-  struct Descriptor {
-    Descriptor() = default;
-    Descriptor(const Descriptor&) = delete;
-    Descriptor& operator=(const Descriptor&) = delete;
-    ~Descriptor() { reset(-1); }
-    void reset(int fd);
-    int value = -1;
-  };
-
   int try_connect(const void* address, size_t size, uint64_t deadline);
   void connect(const Endpoint& endpoint, uint64_t deadline);
   void handshake(const Endpoint& endpoint, const TlsContext& tls, std::string_view alpn, uint64_t deadline);
@@ -70,7 +62,7 @@ class Socket {
   size_t tls_result(int result) const;
 
   std::string name_;
-  Descriptor fd_;
+  host::OpenFile fd_;
   std::shared_ptr<ssl_st> ssl_;
 };
 

@@ -60,18 +60,6 @@ uint64_t proc_number(pid_t pid, const char* file, const char* field) {
 
 }  // namespace
 
-ScratchDirectory::ScratchDirectory(const std::string& parent)
-    : path_(fs::absolute(parent) / ("quorate-bench-" + std::string(6, 'X'))) {
-  if (mkdtemp(path_.data()) == nullptr)
-    throw Failure(format("cannot create a directory in %s: %s", parent.c_str(), strerror(errno)));
-}
-
-ScratchDirectory::~ScratchDirectory() {
-  std::error_code error;
-  fs::remove_all(path_, error);
-  if (error) fprintf(stderr, "warning: cannot remove %s: %s\n", path_.c_str(), error.message().c_str());
-}
-
 Process::Process(const std::vector<std::string>& argv, const std::string& log, const std::string& directory) {
   std::vector<char*> arguments, environment;
   arguments.reserve(argv.size() + 1);

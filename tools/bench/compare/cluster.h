@@ -9,20 +9,12 @@
 #include <vector>
 
 #include "client/session.h"
+#include "libs/io/base/scratch_directory.h"
 
 namespace quorate::bench {
 
-// A new directory with a random name, removed with its contents. Nothing else is ever deleted.
-class ScratchDirectory {
- public:
-  explicit ScratchDirectory(const std::string& parent);
-  ~ScratchDirectory();
-  ScratchDirectory(const ScratchDirectory&) = delete;
-  ScratchDirectory& operator=(const ScratchDirectory&) = delete;
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
+struct ScratchDirectory : host::ScratchDirectory {
+  explicit ScratchDirectory(const std::string& parent) : host::ScratchDirectory(parent, "quorate-bench-") {}
 };
 
 // A child process with its output in a file. It is killed by the destructor, or when this process dies.

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "libs/io/base/open_file.h"
 #include "tools/ctl/archive/store.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/text.h"
@@ -30,19 +31,9 @@ void require_readable(bool succeeded, const fs::path& path) {
   throw Unreadable("cannot read " + go_quote(path.string()) + ": " + reason);
 }
 
-struct Descriptor {
-  explicit Descriptor(int fd) : fd(fd) {}
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  ~Descriptor() {
-    if (fd >= 0) close(fd);
-  }
-  const int fd;
-};
-
 void sync_directory(const fs::path& path) {
-  const Descriptor directory(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  require(directory.fd >= 0 && (fsync(directory.fd) == 0 || errno == EINVAL), "sync", path);
+  const host::OpenFile directory(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  require(directory.get() >= 0 && (fsync(directory.get()) == 0 || errno == EINVAL), "sync", path);
 }
 
 void make_directory(const fs::path& path) {
@@ -56,21 +47,17 @@ class FileUpload final : public Upload {
       : path_(root / name),
         part_((root / kPartPrefix).string() + "XXXXXX"),
         file_(mkostemp(part_.data(), O_CLOEXEC)) {
-    require(file_.fd >= 0, "create a file in", root);
-    flock(file_.fd, LOCK_EX | LOCK_NB);  // see remove_leftovers()
+    require(file_.get() >= 0, "create a file in", root);
+    flock(file_.get(), LOCK_EX | LOCK_NB);  // see remove_leftovers()
   }
   ~FileUpload() override { unlink(part_.c_str()); }
 
   void append(std::string_view bytes) override {
-    while (!bytes.empty()) {
-      const ssize_t size = write(file_.fd, bytes.data(), bytes.size());
-      require(size > 0 || errno == EINTR, "write", path_);
-      bytes.remove_prefix(std::max<ssize_t>(size, 0));
-    }
+    require(host::write_all(file_.get(), bytes), "write", path_);
   }
 
   bool commit() override {
-    require(fsync(file_.fd) == 0, "sync", path_);
+    require(fsync(file_.get()) == 0, "sync", path_);
     make_directory(path_.parent_path().parent_path());
     make_directory(path_.parent_path());
     // NFS has only the second way, and some other file systems only the first.
@@ -84,7 +71,7 @@ class FileUpload final : public Upload {
  private:
   const fs::path path_;
   std::string part_;
-  const Descriptor file_;
+  const host::OpenFile file_;
 };
 
 class DirectoryStore final : public Store {
@@ -105,11 +92,11 @@ class DirectoryStore final : public Store {
   }
 
   bool read(const std::string& name, const Sink& sink, uint64_t limit) override {
-    const Descriptor file(open((root_ / name).c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
-    if (file.fd < 0 && errno == ENOENT) return false;
-    require_readable(file.fd >= 0, root_ / name);
+    const host::OpenFile file(open((root_ / name).c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+    if (file.get() < 0 && errno == ENOENT) return false;
+    require_readable(file.get() >= 0, root_ / name);
     std::string buffer(limit != 0 ? limit : 256 << 10, 0);
-    while (const ssize_t size = ::read(file.fd, buffer.data(), buffer.size())) {
+    while (const ssize_t size = ::read(file.get(), buffer.data(), buffer.size())) {
       require_readable(size > 0, root_ / name);
       sink({buffer.data(), static_cast<size_t>(size)});
       if (limit != 0) break;
@@ -133,8 +120,8 @@ class DirectoryStore final : public Store {
     const auto long_ago = fs::file_time_type::clock::now() - std::chrono::minutes(10);
     for (const std::string& name : names_in(root_)) {
       if (!name.starts_with(kPartPrefix)) continue;
-      const Descriptor file(open((root_ / name).c_str(), O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
-      if (flock(file.fd, LOCK_EX | LOCK_NB) == 0 ||
+      const host::OpenFile file(open((root_ / name).c_str(), O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+      if (flock(file.get(), LOCK_EX | LOCK_NB) == 0 ||
           (errno != EWOULDBLOCK && fs::last_write_time(root_ / name, ignored) < long_ago))
         fs::remove(root_ / name, ignored);
     }

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "libs/loader/loader_file.h"
+#include "libs/io/base/open_file.h"
 #include "tools/ctl/local_cluster/plan.h"
 
 namespace quorate::ctl::local_cluster {

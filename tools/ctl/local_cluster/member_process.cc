@@ -11,7 +11,7 @@
 #include <cstring>
 #include <fstream>
 
-#include "libs/loader/loader_file.h"
+#include "libs/io/base/open_file.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/text.h"
 

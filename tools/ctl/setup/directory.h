@@ -6,7 +6,7 @@
 
 #include <filesystem>
 
-#include "libs/loader/loader_file.h"
+#include "libs/io/base/open_file.h"
 #include "tools/ctl/setup/authorities.h"
 #include "tools/ctl/setup/settings.h"
 
