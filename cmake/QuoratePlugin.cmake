@@ -36,6 +36,7 @@ function(quorate_add_plugin name)
     endif()
   else()
     set(directory ${QUORATE_PLUGIN_DIR})
+    target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/plugins)  # for common/
     set(libdir ${CMAKE_INSTALL_LIBDIR})
     if(NOT ARG_NO_INSTALL)  # sealed by quorate_node, so that a plugin can be built before the program
       add_dependencies(quorate_node ${name})

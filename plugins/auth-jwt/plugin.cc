@@ -3,6 +3,7 @@
 #include <optional>
 #include <vector>
 
+#include "common/auth_input.h"
 #include "quorate/plugin/auth_login.h"
 #include "quorate/plugin/auth_revocation.h"
 #include "quorate/plugin/duration.h"
@@ -145,18 +146,10 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
   double now_s() const { return static_cast<double>(clock_->unix_ns()) / 1e9; }
 
   Status read_key(const std::string& option, const std::string& path, std::string* out) const {
-    constexpr uint64_t kMaxBytes = 1u << 20;
     if (path.empty()) return {};
-    plugin::Ref<plugin::File> file;
-    std::string bytes(kMaxBytes, '\0');
-    uint64_t size = 0;
-    Status status = files_->open(path.c_str(), plugin::kOpenRead, file.out());
-    if (status.ok()) status = file->read_at(0, bytes.data(), kMaxBytes, &size);
-    if (!status.ok()) return invalid(option + ": " + status.text());
-    if (size == 0 || size == kMaxBytes)
-      return invalid(option + ": " + path + " is empty or too large for a key");
-    out->assign(bytes, 0, size);
-    return {};
+    if (const Status s = common::read_file(*files_, path, 1, out); !s.ok())
+      return invalid(option + ": " + s.text());
+    return out->empty() ? invalid(option + ": " + path + " is empty") : Status();
   }
 
   Status issue(const plugin::PrincipalInfo& principal, const Terms& terms, std::string* token) const {

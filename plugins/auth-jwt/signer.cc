@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "common/auth_input.h"
 #include "quorate/plugin/base64.h"
 
 namespace quorate::jwt {
@@ -42,15 +43,8 @@ std::string to_base64url(std::string_view bytes) {
   return text;
 }
 
-// Empty: `text` is empty, or is not the canonical encoding of anything.
-std::string from_base64url(std::string_view text) {
-  std::string bytes(plugin::max_decoded_size(text), '\0');
-  bytes.resize(plugin::decode_base64(text, bytes.data()).value_or(0));
-  return to_base64url(bytes) == text ? bytes : std::string();
-}
-
 Json object_from(std::string_view base64url) {
-  const std::string text = from_base64url(base64url);
+  const std::string text = common::from_base64url(base64url);
   Json value(json_loadb(text.data(), text.size(), JSON_REJECT_DUPLICATES, nullptr));
   return json_is_object(value.get()) ? std::move(value) : Json();
 }
@@ -162,7 +156,7 @@ Status Signer::verify(const std::string& token, Json* claims) const {
   const char* algorithm = json_string_value(json_object_get(header.get(), "alg"));
   if (algorithm == nullptr || std::string_view(algorithm) != method_->name)
     return Status(Code::kNotFound, std::string("the token is not signed with ") + method_->name);
-  const std::string signature = from_base64url(all.substr(last_dot + 1));
+  const std::string signature = common::from_base64url(all.substr(last_dot + 1));
   if (signature.empty() ||
       !(is_in_libjwt(method_) ? verify_by_libjwt(token) : verify_by_evp(all.substr(0, last_dot), signature)))
     return Status(Code::kNotFound, "the token's signature does not match the key");

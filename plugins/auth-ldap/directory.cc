@@ -2,6 +2,7 @@
 
 #include <deque>
 
+#include "common/auth_input.h"
 #include "options.h"
 #include "quorate/plugin/json_string.h"
 
@@ -52,17 +53,7 @@ std::string with_result(std::string_view message, int result) {
 }  // namespace
 
 Status Directory::read_file(const std::string& option, const std::string& path, std::string* text) const {
-  constexpr uint64_t kMaxBytes = 16u << 20;
-  plugin::Ref<plugin::File> file;
-  uint64_t size = 0;
-  Status status = files_->open(path.c_str(), plugin::kOpenRead, file.out());
-  if (status.ok()) status = file->size(&size);
-  if (status.ok() && size > kMaxBytes) status = Status(Code::kInvalid, path + " is larger than 16 MiB");
-  if (status.ok()) {
-    text->resize(size);
-    status = file->read_at(0, text->data(), size, &size);
-    text->resize(size);
-  }
+  const Status status = common::read_file(*files_, path, 16, text);
   // Neither not_found nor invalid, which would blame the user who logs in.
   return status.ok() ? status : Status(Code::kIo, option + ": " + status.text());
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "common/auth_input.h"
 #include "quorate/plugin/system_cas.h"
 
 namespace quorate::oidc {
@@ -43,14 +44,8 @@ const char* advice_for(CURLcode result, long status) {
 }  // namespace
 
 Status KeySource::read_file(const char* option, const std::string& path, std::string* out) const {
-  plugin::Ref<plugin::File> file;
-  uint64_t size = 0;
-  out->resize(kMaxBytes + 1);
-  Status status = files_->open(std::filesystem::absolute(path).c_str(), plugin::kOpenRead, file.out());
-  if (status.ok()) status = file->read_at(0, out->data(), out->size(), &size);
+  const Status status = common::read_file(*files_, std::filesystem::absolute(path), kMaxBytes >> 20, out);
   if (!status.ok()) return failed(std::string(option) + ": " + status.text());
-  if (size > kMaxBytes) return failed(std::string(option) + ": " + path + " is larger than 1 MiB");
-  out->resize(size);
   if (out->starts_with("\xef\xbb\xbf")) out->erase(0, 3);  // a byte order mark
   return {};
 }

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "common/auth_input.h"
 #include "quorate/plugin/base64.h"
 
 namespace quorate::oidc {
@@ -31,14 +32,6 @@ const Algorithm* find_algorithm(std::string_view name) {
   return nullptr;
 }
 
-// Empty: `text` is not the canonical encoding of anything.
-std::string from_base64url(std::string_view text) {
-  std::string bytes(plugin::max_decoded_size(text), '\0'), canonical;
-  bytes.resize(plugin::decode_base64(text, bytes.data()).value_or(0));
-  plugin::append_base64(bytes, &canonical, plugin::Base64::kUrl);
-  return canonical == text ? bytes : std::string();
-}
-
 // cjose aborts the process on some malformed base64, and some providers pad theirs. Empty: it is malformed.
 std::string canonical_base64url(std::string_view text) {
   std::string bytes(plugin::max_decoded_size(text), '\0'), canonical;
@@ -51,7 +44,7 @@ bool signature_matches(const Token& token, const Algorithm& algorithm, const cjo
   // cjose takes the signature's length on trust.
   const size_t bytes = algorithm.signature_bytes != 0 ? algorithm.signature_bytes
                                                       : (cjose_jwk_get_keysize(key, nullptr) + 7) / 8;
-  if (from_base64url(std::string_view(token.text).substr(token.text.rfind('.') + 1)).size() != bytes)
+  if (common::from_base64url(std::string_view(token.text).substr(token.text.rfind('.') + 1)).size() != bytes)
     return false;
   cjose_err error{};
   const std::unique_ptr<cjose_jws_t, Deleter<cjose_jws_release>> jws(
@@ -68,8 +61,8 @@ bool is_supported(std::string_view algorithm) { return find_algorithm(algorithm)
 std::optional<Token> Token::parse(std::string_view text) {
   if (std::ranges::count(text, '.') != 2) return std::nullopt;
   const size_t first = text.find('.'), last = text.rfind('.');
-  Token token{std::string(text), parse_object(from_base64url(text.substr(0, first))),
-              parse_object(from_base64url(text.substr(first + 1, last - first - 1)))};
+  Token token{std::string(text), parse_object(common::from_base64url(text.substr(0, first))),
+              parse_object(common::from_base64url(text.substr(first + 1, last - first - 1)))};
   if (!token.header || !token.claims) return std::nullopt;
   return token;
 }

@@ -5,6 +5,7 @@
 #include "identity_warnings.h"
 #include "quorate/plugin/json_string.h"
 
+#include "common/auth_input.h"
 #include "libs/x509/issue.h"
 
 namespace quorate::tls {
@@ -18,7 +19,6 @@ using x509::FileKind;
 using x509::name_text;
 using x509::unix_seconds;
 
-constexpr uint64_t kMaxFileBytes = 16u << 20;
 constexpr int64_t kDay = 86400;
 constexpr int64_t kExpiryNotice = 30 * kDay;
 constexpr uint32_t kLooksBetweenRetries = 20;  // a read may fail for a reason that passes, such as EMFILE
@@ -114,13 +114,7 @@ Status Endpoint::read_file(const NamedFile& file, std::string* bytes) const {
   if (s.ok()) {
     if (stat.is_directory != 0) return about(file, "is a directory");
     if (stat.size == 0) return about(file, "is empty, or not a regular file");
-    if (stat.size > kMaxFileBytes) return about(file, "is larger than 16 MiB");
-    Ref<plugin::File> opened;
-    uint64_t got = 0;
-    bytes->resize(stat.size);
-    s = services_.files->open(file.path.c_str(), plugin::kOpenRead, opened.out());
-    if (s.ok()) s = opened->read_at(0, bytes->data(), bytes->size(), &got);
-    bytes->resize(got);
+    s = common::read_file(*services_.files, file.path, 16, bytes);
   }
   return s.ok() ? s : Status(s.code(), "--" + file.option + ": " + s.text());
 }

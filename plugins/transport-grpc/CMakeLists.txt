@@ -11,4 +11,3 @@ quorate_need_package(ZLIB)
 
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 quorate_add_plugin(transport-grpc SOURCES ${sources} LIBRARIES PkgConfig::NGHTTP2 ZLIB::ZLIB)
-target_include_directories(transport-grpc PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/..)  # for common/

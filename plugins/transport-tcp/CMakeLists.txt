@@ -1,4 +1,3 @@
 quorate_part(transport-tcp)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 quorate_add_plugin(transport-tcp SOURCES ${sources})
-target_include_directories(transport-tcp PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/..)  # for common/

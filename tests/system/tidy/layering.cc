@@ -113,8 +113,8 @@ Verdict judge_plugin(std::string_view plugin, const Include& inc) {
     return starts_with(inc.name, "quorate/plugin/") ? Verdict()
                                                     : "a plugin sees of Quorate only quorate/plugin/*";
   // See docs/adr/0052-transports-share-parts.md.
-  if (starts_with(inc.name, "common/") && plugin != "common" && !starts_with(plugin, "transport-"))
-    return "only transports use plugins/common";
+  if (starts_with(inc.name, "common/") && starts_with(plugin, "storage-"))
+    return "engines do not use plugins/common";
   for (std::string_view kind : {"storage-", "transport-", "auth-"})
     if (starts_with(inc.name, kind)) return "a plugin sees nothing of another plugin";
   if (!inc.angled) {

@@ -189,7 +189,7 @@ TEST(Layering, APluginSeesTheSdkAndItsBackend) {
   EXPECT_TRUE(refuses(check_layering, grpc, "#include <boost/asio.hpp>\n"));
 }
 
-TEST(Layering, OnlyTransportsShareTheCommonFolder) {
+TEST(Layering, OnlyTransportsAndAuthPluginsShareTheCommonFolder) {
   EXPECT_TRUE(accepts(check_layering, "plugins/transport-tcp/a.h", "#include \"common/deadlines.h\""));
   EXPECT_TRUE(refuses(check_layering, "plugins/storage-lmdb/a.h", "#include \"common/deadlines.h\""));
   for (const char* line :
