@@ -4,11 +4,11 @@
 #include <cstdio>
 #include <thread>
 
+#include "base/strings.h"
 #include "gateway/json_syntax.h"
 #include "libs/io/base/machine.h"
 #include "quorate/plugin/secret.h"
 #include "tools/check/watch/secrets.h"
-#include "tools/common/hex.h"
 
 namespace quorate::check {
 namespace {
@@ -108,20 +108,7 @@ std::string describe(const plugin::Status& status) {
   return text;
 }
 
-std::string quote(std::string_view bytes) {
-  constexpr size_t kMaxShown = 40;
-  std::string text = "\"";
-  for (const char c : bytes.substr(0, kMaxShown)) {
-    if (c >= ' ' && c <= '~' && c != '"' && c != '\\') {
-      text += c;
-    } else {
-      text.append("\\x").append(tools::hex(static_cast<uint8_t>(c), 2));
-    }
-  }
-  text += '"';
-  if (bytes.size() > kMaxShown) text.append("... (").append(std::to_string(bytes.size())).append(" bytes)");
-  return text;
-}
+std::string quote(std::string_view bytes) { return bytes_in_quotes(bytes, 40); }
 
 std::vector<plugin::Option> view_of(const Options& options) {
   std::vector<plugin::Option> list;

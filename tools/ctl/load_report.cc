@@ -43,21 +43,8 @@ Row load_headings(const char* first, const char* last) {
 
 // Names stand at the left, numbers at the right. An empty row is a blank line.
 std::string aligned(const std::vector<Row>& rows) {
-  constexpr size_t kMaxPadded = 48;  // one long name shifts only its own line
-  std::vector<size_t> widths(rows.front().size());
-  for (const Row& row : rows) {
-    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::clamp(columns_of(row[i]), widths[i], kMaxPadded);
-  }
-  std::string text;
-  for (const Row& row : rows) {
-    std::string line;
-    for (size_t i = 0; i < row.size(); ++i) {
-      const std::string padding(widths[i] - std::min(widths[i], columns_of(row[i])), ' ');
-      line.append(i == 0 || rows[0][i] == "MAIN PREFIX" ? row[i] + padding : padding + row[i]).append("  ");
-    }
-    text.append(trimmed(line)).append("\n");
-  }
-  return text;
+  const auto is_number = [&](size_t column) { return column != 0 && rows[0][column] != "MAIN PREFIX"; };
+  return join(command_line::align_columns(rows, is_number, kMaxCellWidth), "\n") + "\n";
 }
 
 // Drops columns until the table fits the width: first those without any count, and never the sorted one.

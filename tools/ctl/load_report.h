@@ -8,6 +8,8 @@
 
 namespace quorate::ctl {
 
+inline constexpr size_t kMaxCellWidth = 48;  // one long name shifts only its own line
+
 // The names of LoadRequest.Order's values, in their order.
 inline constexpr std::string_view kLoadOrders =
     "load calls reads writes bytes scanned watches events leases wait limited behind";

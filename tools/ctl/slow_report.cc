@@ -88,23 +88,14 @@ Row slow_row(const SlowRequest& request) {
 
 // With `wraps`, the last cell of each row stands on the next line.
 std::string slow_table(const std::vector<Row>& rows, bool wraps) {
-  constexpr size_t kMaxPadded = 48;  // one long key shifts only its own line
-  constexpr size_t kNumberColumns = 3;
-  std::vector<size_t> widths(rows.front().size() - 1);
-  for (const Row& row : rows) {
-    for (size_t i = 0; i < widths.size(); ++i)
-      widths[i] = std::clamp(columns_of(row[i]), widths[i], kMaxPadded);
-  }
-  std::string text;
-  for (const Row& row : rows) {
-    for (size_t i = 0; i < widths.size(); ++i) {
-      const std::string padding(widths[i] - std::min(widths[i], columns_of(row[i])), ' ');
-      text.append(i < kNumberColumns ? padding + row[i] : row[i] + padding).append("  ");
-    }
-    if (wraps) text.erase(text.find_last_not_of(' ') + 1).append("\n").append(widths[0] + 2, ' ');
-    text.append(row.back()).append("\n");
-  }
-  return text;
+  std::vector<Row> cells = rows;
+  for (Row& row : cells) row.resize(row.size() - (wraps ? 1 : 0));
+  Row lines = command_line::align_columns(
+      cells, [](size_t column) { return column < 3; }, kMaxCellWidth);
+  const size_t indent = lines[0].find(rows[0][0]) + rows[0][0].size() + 2;
+  for (size_t i = 0; wraps && i < lines.size(); ++i)
+    lines[i].append("\n").append(indent, ' ').append(rows[i].back());
+  return join(lines, "\n") + "\n";
 }
 
 // Each request counts the same, so that one very long request does not hide many others.

@@ -142,10 +142,6 @@ std::string format_fixed(double number, int decimals) {
   return text;
 }
 
-size_t columns_of(std::string_view text) {
-  return std::count_if(text.begin(), text.end(), [](char c) { return (c & 0xc0) != 0x80; });
-}
-
 std::string format_table(const Row& headings, const std::vector<Row>& rows) {
   std::vector<size_t> widths(headings.size());
   for (size_t i = 0; i < widths.size(); ++i) {

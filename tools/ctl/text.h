@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 #include "base/strings.h"
+#include "libs/command_line/columns.h"
 #include "tools/common/hex.h"
 
 namespace quorate::ctl {
@@ -33,7 +34,7 @@ std::string format_bytes(uint64_t bytes);                        // 25 kB, 2.1 G
 std::string format_quota(uint64_t bytes);  // in the unit that it was set in: 2 GiB, 500 MB
 std::string format_fixed(double number, int decimals);
 
-size_t columns_of(std::string_view text);  // that it takes in a terminal
+using command_line::columns_of;
 
 using Row = std::vector<std::string>;
 // A box with centred headings and right-aligned cells.

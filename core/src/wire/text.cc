@@ -1,29 +1,10 @@
 #include "wire/text.h"
 
+#include "base/strings.h"
 #include "wire/access.h"
 
 namespace quorate::wire {
 namespace {
-
-void append_quoted(std::string_view s, size_t max, std::string* out) {
-  constexpr char kHex[] = "0123456789abcdef";
-  *out += '"';
-  for (char c : s.substr(0, max)) {
-    auto byte = static_cast<uint8_t>(c);
-    if (c == '"' || c == '\\') {
-      *out += '\\';
-      *out += c;
-    } else if (byte >= 0x20 && byte < 0x7f) {
-      *out += c;
-    } else {
-      *out += "\\x";
-      *out += kHex[byte >> 4];
-      *out += kHex[byte & 15];
-    }
-  }
-  *out += '"';
-  if (s.size() > max) *out += "...(" + std::to_string(s.size()) + " bytes)";
-}
 
 class Printer {
  public:
@@ -90,7 +71,7 @@ class Printer {
       }
       case Kind::kString:
       case Kind::kBytes:
-        append_quoted(load<std::string_view>(at), options_.max_bytes, out_);
+        *out_ += bytes_in_quotes(load<std::string_view>(at), options_.max_bytes);
         return;
       case Kind::kMessage:
         *out_ += '{';

@@ -1,6 +1,8 @@
 #include "compare/comparison.h"
 
+#include "base/strings.h"
 #include "compare/ranking.h"
+#include "libs/command_line/columns.h"
 #include "report/warnings.h"
 
 namespace quorate::bench {
@@ -32,18 +34,7 @@ std::string with_range(const std::optional<Spread>& spread, const char* unit) {
 }
 
 std::string aligned(const Table& table) {
-  std::vector<size_t> widths(table[0].size());
-  for (const auto& cells : table)
-    for (size_t i = 0; i < cells.size(); ++i) widths[i] = std::max(widths[i], cells[i].size());
-  std::string out;
-  for (const auto& cells : table) {
-    for (size_t i = 0; i < cells.size(); ++i) {
-      out.append("  ").append(cells[i]);
-      if (i + 1 < cells.size()) out.append(widths[i] - cells[i].size(), ' ');
-    }
-    out += '\n';
-  }
-  return out;
+  return "  " + join(command_line::align_columns(table), "\n  ") + "\n";
 }
 
 // Quoted, and never a formula for a spreadsheet.
