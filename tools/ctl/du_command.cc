@@ -7,6 +7,7 @@
 #include "mvcc/usage/tree.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/du/tree.h"
+#include "tools/ctl/json.h"
 #include "tools/ctl/status/cluster.h"
 
 namespace quorate::ctl {
@@ -115,44 +116,37 @@ std::string quotas_text(const UsageResponse& response) {
   return text;
 }
 
-std::string quotas_json(const UsageResponse& response) {
-  std::vector<std::string> objects;
-  for (const quoratepb::QuotaUsage& quota : response.quotas()) {
-    objects.push_back(join({R"({"prefix":")", base64(quota.prefix()), R"(","keys":)", to_string(quota.keys()),
-                            ",\"current_bytes\":", to_string(quota.current_bytes()), ",\"history_bytes\":",
-                            to_string(quota.history_bytes()), ",\"max_bytes\":", to_string(quota.max_bytes()),
-                            ",\"max_keys\":", to_string(quota.max_keys()),
-                            ",\"is_enforced\":", quota.is_enforced() ? "true" : "false",
-                            ",\"is_counting\":", quota.is_counting() ? "true" : "false", "}"},
-                           ""));
-  }
-  return objects.empty() ? "" : ",\"quotas\":[" + join(objects, ",") + "]";
+Json quota_json(const quoratepb::QuotaUsage& quota) {
+  return {{"prefix", base64(quota.prefix())},       {"keys", quota.keys()},
+          {"current_bytes", quota.current_bytes()}, {"history_bytes", quota.history_bytes()},
+          {"max_bytes", quota.max_bytes()},         {"max_keys", quota.max_keys()},
+          {"is_enforced", quota.is_enforced()},     {"is_counting", quota.is_counting()}};
 }
 
-std::string to_json(const UsageEntry& entry) {
-  return join({"{\"name\":\"", base64(entry.name()), "\",\"is_key\":", entry.is_key() ? "true" : "false",
-               ",\"keys\":", to_string(entry.keys()), ",\"current_bytes\":", to_string(entry.current_bytes()),
-               ",\"history_bytes\":", to_string(entry.history_bytes()),
-               ",\"writes\":", to_string(entry.writes()), "}"},
-              "");
+Json usage_json(const UsageEntry& entry) {
+  return {{"name", base64(entry.name())},
+          {"is_key", entry.is_key()},
+          {"keys", entry.keys()},
+          {"current_bytes", entry.current_bytes()},
+          {"history_bytes", entry.history_bytes()},
+          {"writes", entry.writes()}};
 }
 
-void add_groups(const du::Node& node, std::vector<std::string>* objects) {
-  if (node.is_group) objects->push_back(to_json(node.entry));
-  for (const du::Node& child : node.children) add_groups(child, objects);
+void add_groups(const du::Node& node, Json* groups) {
+  if (node.is_group) groups->push_back(usage_json(node.entry));
+  for (const du::Node& child : node.children) add_groups(child, groups);
 }
 
 std::string to_json(const std::vector<UsageEntry>& entries, const du::Node& root,
                     const UsageResponse& response) {
-  std::vector<std::string> groups;
-  add_groups(root, &groups);
-  std::vector<std::string> objects;
-  objects.reserve(entries.size());
-  for (const UsageEntry& entry : entries) objects.push_back(to_json(entry));
-  return join({"{\"revision\":", to_string(response.header().revision()), ",\"total\":",
-               to_json(response.total()), ",\"entries\":[", join(objects, ","), "],\"groups\":[",
-               join(groups, ","), "],\"other\":", to_json(du::rest_of(root)), quotas_json(response), "}"},
-              "");
+  Json all = {{"revision", response.header().revision()},
+              {"total", usage_json(response.total())},
+              {"entries", json_array(entries, usage_json)},
+              {"groups", Json::array()},
+              {"other", usage_json(du::rest_of(root))}};
+  add_groups(root, &all["groups"]);
+  if (!response.quotas().empty()) all["quotas"] = json_array(response.quotas(), quota_json);
+  return dump(all);
 }
 
 int run_du(const Arguments& arguments) {

@@ -12,7 +12,6 @@ namespace {
 using quoratepb::LoadEntry;
 using quoratepb::LoadRequest;
 using quoratepb::LoadResponse;
-using LoadEntries = google::protobuf::RepeatedPtrField<LoadEntry>;
 
 Row load_row(std::string name, const LoadEntry& entry, uint64_t window_seconds, std::string other_name) {
   const auto seconds = static_cast<double>(std::max<uint64_t>(window_seconds, 1));
@@ -72,24 +71,22 @@ std::string fitted(std::vector<Row> rows, LoadRequest::Order order, size_t width
   return aligned(rows);
 }
 
-std::string entry_json(const LoadEntry& entry) {
-  std::string json = join(
-      {"{\"caller\":", json_quote(entry.caller()), ",\"is_address\":", entry.is_address() ? "true" : "false",
-       ",\"prefix\":\"", base64(entry.prefix()), "\",\"is_other\":", entry.is_other() ? "true" : "false"},
-      "");
-  for (const auto& [name, count] : {std::pair{"calls", entry.calls()},
-                                    {"reads", entry.reads()},
-                                    {"writes", entry.writes()},
-                                    {"bytes", entry.bytes()},
-                                    {"scanned_keys", entry.scanned_keys()},
-                                    {"watches", entry.watches()},
-                                    {"events", entry.events()},
-                                    {"lease_grants", entry.lease_grants()},
-                                    {"time_ns", entry.time_ns()},
-                                    {"limited", entry.limited()},
-                                    {"behind", entry.behind()}})
-    json.append(",\"").append(name).append("\":").append(std::to_string(count));
-  return json + "}";
+Json entry_json(const LoadEntry& entry) {
+  return {{"caller", entry.caller()},
+          {"is_address", entry.is_address()},
+          {"prefix", base64(entry.prefix())},
+          {"is_other", entry.is_other()},
+          {"calls", entry.calls()},
+          {"reads", entry.reads()},
+          {"writes", entry.writes()},
+          {"bytes", entry.bytes()},
+          {"scanned_keys", entry.scanned_keys()},
+          {"watches", entry.watches()},
+          {"events", entry.events()},
+          {"lease_grants", entry.lease_grants()},
+          {"time_ns", entry.time_ns()},
+          {"limited", entry.limited()},
+          {"behind", entry.behind()}};
 }
 
 }  // namespace
@@ -108,13 +105,10 @@ std::string member_cell(const std::string& name, uint64_t id) {
   return name.empty() ? hex(id) : name_cell(name);
 }
 
-std::string missing_json(const LoadResponse& response) {
-  std::vector<std::string> gaps;
-  for (const quoratepb::LoadGap& gap : response.missing())
-    gaps.push_back(join({R"({"id":")", hex(gap.id()), R"(","name":)", json_quote(gap.name()),
-                         ",\"error\":", json_quote(gap.error()), "}"},
-                        ""));
-  return "[" + join(gaps, ",") + "]";
+Json missing_json(const LoadResponse& response) {
+  return json_array(response.missing(), [](const quoratepb::LoadGap& gap) {
+    return Json{{"id", hex(gap.id())}, {"name", gap.name()}, {"error", gap.error()}};
+  });
 }
 
 std::string load_text(const LoadResponse& response, LoadRequest::Order order, size_t width) {
@@ -140,15 +134,11 @@ std::string load_text(const LoadResponse& response, LoadRequest::Order order, si
 }
 
 std::string load_json(const LoadResponse& response) {
-  const auto list = [](const LoadEntries& entries) {
-    std::vector<std::string> objects;
-    for (const LoadEntry& entry : entries) objects.push_back(entry_json(entry));
-    return join(objects, ",");
-  };
-  return join({"{\"window_seconds\":", std::to_string(response.window_seconds()),
-               ",\"total\":", entry_json(response.total()), ",\"callers\":[", list(response.callers()),
-               "],\"prefixes\":[", list(response.prefixes()), "],\"missing\":", missing_json(response), "}"},
-              "");
+  return dump({{"window_seconds", response.window_seconds()},
+               {"total", entry_json(response.total())},
+               {"callers", json_array(response.callers(), entry_json)},
+               {"prefixes", json_array(response.prefixes(), entry_json)},
+               {"missing", missing_json(response)}});
 }
 
 }  // namespace quorate::ctl

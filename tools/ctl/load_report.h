@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "inspect.pb.h"
+#include "tools/ctl/json.h"
 
 namespace quorate::ctl {
 
@@ -20,7 +21,7 @@ std::string name_cell(const std::string& name);
 std::string key_cell(const std::string& key);
 std::string member_cell(const std::string& name, uint64_t id);
 // Returns the members that have not responded, as an array.
-std::string missing_json(const quoratepb::LoadResponse& response);
+Json missing_json(const quoratepb::LoadResponse& response);
 
 // Drops columns, but not that of `order`, until the lines fit into `width`. A width of 0 keeps all.
 std::string load_text(const quoratepb::LoadResponse& response, quoratepb::LoadRequest::Order order,

@@ -124,25 +124,21 @@ std::string diagnosis(const SlowRequests& requests) {
   return text;
 }
 
-std::string request_json(const SlowRequest& request) {
-  std::vector<std::string> steps;
-  for (const RequestStep& step : request.steps())
-    steps.push_back(json_quote(step.name()) + ":" + std::to_string(step.time_ns()));
-  std::vector<std::string> fields;
-  for (const auto& [name, value] : {std::pair{"member_id", json_quote(hex(request.member_id()))},
-                                    {"member", json_quote(request.member_name())},
-                                    {"age_ns", std::to_string(request.age_ns())},
-                                    {"method", json_quote(request.method())},
-                                    {"caller", json_quote(request.caller())},
-                                    {"is_address", request.is_address() ? "true" : "false"},
-                                    {"key", json_quote(base64(request.key()))},
-                                    {"error", json_quote(request.error())},
-                                    {"time_ns", std::to_string(request.time_ns())},
-                                    {"steps_ns", "{" + join(steps, ",") + "}"},
-                                    {"loop_busy_ns", std::to_string(request.loop_busy_ns())},
-                                    {"trace_id", json_quote(request.trace_id())}})
-    fields.push_back(json_quote(name) + ":" + value);
-  return "{" + join(fields, ",") + "}";
+Json request_json(const SlowRequest& request) {
+  Json steps = Json::object();
+  for (const RequestStep& step : request.steps()) steps[step.name()] = step.time_ns();
+  return {{"member_id", hex(request.member_id())},
+          {"member", request.member_name()},
+          {"age_ns", request.age_ns()},
+          {"method", request.method()},
+          {"caller", request.caller()},
+          {"is_address", request.is_address()},
+          {"key", base64(request.key())},
+          {"error", request.error()},
+          {"time_ns", request.time_ns()},
+          {"steps_ns", steps},
+          {"loop_busy_ns", request.loop_busy_ns()},
+          {"trace_id", request.trace_id()}};
 }
 
 }  // namespace
@@ -172,11 +168,11 @@ std::string slow_text(const quoratepb::LoadResponse& response, const SlowSelecti
 }
 
 std::string slow_json(const quoratepb::LoadResponse& response, const SlowSelection& selection) {
-  std::vector<std::string> objects;
+  Json objects = Json::array();
   for (const SlowRequest* request : recent_requests(response, selection.since)) {
     if (objects.size() < selection.limit) objects.push_back(request_json(*request));
   }
-  return "{\"requests\":[" + join(objects, ",") + "],\"missing\":" + missing_json(response) + "}";
+  return dump({{"requests", objects}, {"missing", missing_json(response)}});
 }
 
 }  // namespace quorate::ctl

@@ -5,6 +5,7 @@
 #include "standby.pb.h"
 #include "tools/ctl/archive/times.h"
 #include "tools/ctl/context.h"
+#include "tools/ctl/json.h"
 #include "tools/ctl/terminal.h"
 #include "tools/ctl/text.h"
 
@@ -91,29 +92,24 @@ std::string describe_status(const StandbyResponse& response) {
 }
 
 std::string to_json(const StandbyResponse& response) {
-  const auto quote = [](const std::string& text) { return json_quote(text); };
-  const auto flag = [](bool value) { return value ? "true" : "false"; };
-  const std::vector<std::pair<const char*, std::string>> fields = {
-      {"role", quote(response.role())},
-      {"cause", quote(response.cause())},
-      {"revision", to_string(response.header().revision())},
-      {"source_urls", "[" + join(texts_of(response.source_urls(), quote), ",") + "]"},
-      {"source_cluster_id", quote(hex(response.source_cluster_id()))},
-      {"source_revision", to_string(response.source_revision())},
-      {"lag_revisions", to_string(lag_of(response))},
-      {"lag_ms", to_string(response.lag_ms())},
-      {"compared_revision", to_string(response.compared_revision())},
-      {"compared_unix_seconds", to_string(response.compared_unix_seconds())},
-      {"promoted_revision", to_string(response.promoted_revision())},
-      {"forced", flag(response.forced())},
-      {"source_fenced", flag(response.source_fenced())},
-      {"source_seen_unix_seconds", to_string(response.source_seen_unix_seconds())},
-      {"problems", "[" + join(texts_of(response.problems(), quote), ",") + "]"},
-      {"blockers", "[" + join(texts_of(response.blockers(), quote), ",") + "]"}};
-  std::vector<std::string> members;
-  members.reserve(fields.size());
-  for (const auto& [name, value] : fields) members.push_back(json_quote(name) + ":" + value);
-  return "{" + join(members, ",") + "}\n";
+  const std::identity same;
+  return dump({{"role", response.role()},
+               {"cause", response.cause()},
+               {"revision", response.header().revision()},
+               {"source_urls", json_array(response.source_urls(), same)},
+               {"source_cluster_id", hex(response.source_cluster_id())},
+               {"source_revision", response.source_revision()},
+               {"lag_revisions", lag_of(response)},
+               {"lag_ms", response.lag_ms()},
+               {"compared_revision", response.compared_revision()},
+               {"compared_unix_seconds", response.compared_unix_seconds()},
+               {"promoted_revision", response.promoted_revision()},
+               {"forced", response.forced()},
+               {"source_fenced", response.source_fenced()},
+               {"source_seen_unix_seconds", response.source_seen_unix_seconds()},
+               {"problems", json_array(response.problems(), same)},
+               {"blockers", json_array(response.blockers(), same)}}) +
+         "\n";
 }
 
 void show(const Context& context, const StandbyResponse& response, const std::string& text) {

@@ -10,6 +10,7 @@
 #include "tools/ctl/archive/service.h"
 #include "tools/ctl/archive/survey.h"
 #include "tools/ctl/archive/times.h"
+#include "tools/ctl/json.h"
 #include "tools/ctl/restore_keys/pattern.h"
 #include "tools/ctl/snapshot_file.h"
 #include "tools/ctl/terminal.h"
@@ -137,28 +138,32 @@ int restore_command(const Arguments& arguments) {
     return text;
   };
   forms.json = [&] {
-    return "{\"timeline\":" + to_string(result.timeline) + ",\"revision\":" + to_string(result.revision) +
-           ",\"time\":" + json_quote(format_time(result.time_ns)) + ",\"keys\":" + to_string(result.keys) +
-           ",\"changes\":" + to_string(result.changes) + "}";
+    return dump({{"timeline", result.timeline},
+                 {"revision", result.revision},
+                 {"time", format_time(result.time_ns)},
+                 {"keys", result.keys},
+                 {"changes", result.changes}});
   };
   printer.show(forms);
   return 0;
 }
 
-std::string json_of(const Period& period) {
-  std::vector<std::string> bursts;
-  bursts.reserve(period.bursts.size());
-  for (const Burst& burst : period.bursts)
-    bursts.push_back(
-        "{\"revision\":" + to_string(burst.revision) + ",\"time\":" + json_quote(format_time(burst.time_ns)) +
-        ",\"deletes\":" + to_string(burst.deletes) + ",\"prefix\":" + json_quote(burst.prefix) + "}");
-  return "{\"timeline\":" + to_string(period.timeline) +
-         ",\"clusterId\":" + json_quote(hex(period.cluster_id)) +
-         ",\"firstRevision\":" + to_string(period.first_revision) +
-         ",\"lastRevision\":" + to_string(period.last_revision) +
-         ",\"firstTime\":" + json_quote(format_time(period.first_time_ns)) +
-         ",\"lastTime\":" + json_quote(format_time(period.last_time_ns)) +
-         ",\"snapshots\":" + to_string(period.snapshots) + ",\"bursts\":[" + join(bursts, ",") + "]}";
+Json burst_json(const Burst& burst) {
+  return {{"revision", burst.revision},
+          {"time", format_time(burst.time_ns)},
+          {"deletes", burst.deletes},
+          {"prefix", burst.prefix}};
+}
+
+Json period_json(const Period& period) {
+  return {{"timeline", period.timeline},
+          {"clusterId", hex(period.cluster_id)},
+          {"firstRevision", period.first_revision},
+          {"lastRevision", period.last_revision},
+          {"firstTime", format_time(period.first_time_ns)},
+          {"lastTime", format_time(period.last_time_ns)},
+          {"snapshots", period.snapshots},
+          {"bursts", json_array(period.bursts, burst_json)}};
 }
 
 std::string tables_of(const Survey& found) {
@@ -197,12 +202,7 @@ int list(const Arguments& arguments) {
   if (found.periods.empty()) throw nothing_to_restore(archive);
   Printer::Forms forms;
   forms.simple = forms.table = [&] { return tables_of(found); };
-  forms.json = [&] {
-    std::vector<std::string> periods;
-    periods.reserve(found.periods.size());
-    for (const Period& period : found.periods) periods.push_back(json_of(period));
-    return "{\"periods\":[" + join(periods, ",") + "]}";
-  };
+  forms.json = [&] { return dump({{"periods", json_array(found.periods, period_json)}}); };
   printer.show(forms);
   return 0;
 }

@@ -2,15 +2,13 @@
 
 #include <algorithm>
 
+#include "tools/ctl/json.h"
 #include "tools/ctl/text.h"
 
 namespace quorate::ctl::status {
 namespace {
 
 using std::to_string;
-using Fields = std::vector<std::pair<const char*, std::string>>;
-
-constexpr char kNull[] = "null";
 
 std::string role_of(const Cluster& cluster, const Member& member) {
   if (member.is_learner) return "learner";
@@ -111,55 +109,41 @@ std::string describe_standby(const Cluster& cluster) {
          " revisions, " + to_string(standby->lag_s) + " s.\n";
 }
 
-std::string object(const Fields& fields) {
-  std::vector<std::string> parts;
-  parts.reserve(fields.size());
-  for (const auto& [name, value] : fields) parts.push_back(json_quote(name) + ":" + value);
-  return "{" + join(parts, ",") + "}";
-}
-
-std::string array(const std::vector<std::string>& values) { return "[" + join(values, ",") + "]"; }
-
-std::string strings(std::vector<std::string> texts) {
-  for (std::string& text : texts) text = json_quote(text);
-  return array(texts);
-}
-
-std::string text_or_null(const std::string& text) { return text.empty() ? kNull : json_quote(text); }
+Json text_or_null(const std::string& text) { return text.empty() ? Json() : Json(text); }
 
 // A string, because many JSON readers round a number of 64 bits.
-std::string id_or_null(uint64_t id) { return id == 0 ? kNull : json_quote(hex(id)); }
+Json id_or_null(uint64_t id) { return id == 0 ? Json() : Json(hex(id)); }
 
-std::string member_json(const Cluster& cluster, const Member& member) {
+Json member_json(const Cluster& cluster, const Member& member) {
   const Report report = member.report.value_or(Report());
-  const auto number = [&](uint64_t value) { return member.report ? to_string(value) : kNull; };
-  Fields plugins;
-  for (const auto& [name, version] : report.plugins) plugins.emplace_back(name.c_str(), json_quote(version));
+  const auto number = [&](uint64_t value) { return member.report ? Json(value) : Json(); };
+  Json plugins;
+  for (const auto& [name, version] : report.plugins) plugins[name] = version;
   const std::optional<Expiry> expiry = earliest_of(report.tls.expiries);
-  return object({{"id", id_or_null(member.id)},
-                 {"name", text_or_null(member.name)},
-                 {"state", json_quote(state_of(member))},
-                 {"role", json_quote(role_of(cluster, member))},
-                 {"leaderPriority", report.leader_priority ? to_string(*report.leader_priority) : kNull},
-                 {"peerURLs", strings(member.peer_urls)},
-                 {"clientURLs", strings(member.client_urls)},
-                 {"quorateVersion", text_or_null(report.quorate_version)},
-                 {"apiVersion", text_or_null(report.api_version)},
-                 {"engine", text_or_null(report.engine)},
-                 {"plugins", plugins.empty() ? kNull : object(plugins)},
-                 {"peerTransport", text_or_null(report.peer_transport)},
-                 {"lag", number(lag_of(cluster, report))},
-                 {"usedBytes", number(report.used)},
-                 {"quotaBytes", report.quota == 0 ? kNull : to_string(report.quota)},
-                 {"alarms", strings(alarm_types(cluster, member))},
-                 {"certificateExpiry", text_or_null(expiry ? format_time(expiry->unix_s) : "")}});
+  return {{"id", id_or_null(member.id)},
+          {"name", text_or_null(member.name)},
+          {"state", state_of(member)},
+          {"role", role_of(cluster, member)},
+          {"leaderPriority", report.leader_priority ? Json(*report.leader_priority) : Json()},
+          {"peerURLs", member.peer_urls},
+          {"clientURLs", member.client_urls},
+          {"quorateVersion", text_or_null(report.quorate_version)},
+          {"apiVersion", text_or_null(report.api_version)},
+          {"engine", text_or_null(report.engine)},
+          {"plugins", plugins},
+          {"peerTransport", text_or_null(report.peer_transport)},
+          {"lag", number(lag_of(cluster, report))},
+          {"usedBytes", number(report.used)},
+          {"quotaBytes", report.quota == 0 ? Json() : Json(report.quota)},
+          {"alarms", alarm_types(cluster, member)},
+          {"certificateExpiry", text_or_null(expiry ? format_time(expiry->unix_s) : "")}};
 }
 
-std::string standby_json(const StandbyReport& standby) {
-  return object({{"role", json_quote(standby.role)},
-                 {"sourceURLs", strings(standby.sources)},
-                 {"lagRevisions", to_string(standby.lag_revisions)},
-                 {"lagSeconds", to_string(standby.lag_s)}});
+Json finding_json(const Finding& finding) {
+  return {{"severity", finding.is_error ? "error" : "warning"},
+          {"kind", finding.kind},
+          {"member", id_or_null(finding.member)},
+          {"message", finding.text}};
 }
 
 }  // namespace
@@ -179,22 +163,16 @@ std::string to_text(const Cluster& cluster, const std::vector<Finding>& findings
 }
 
 std::string to_json(const Cluster& cluster, const std::vector<Finding>& findings) {
-  std::vector<std::string> members, problems;
-  members.reserve(cluster.members.size());
-  for (const Member& member : cluster.members) members.push_back(member_json(cluster, member));
-  problems.reserve(findings.size());
-  for (const Finding& finding : findings)
-    problems.push_back(object({{"severity", json_quote(finding.is_error ? "error" : "warning")},
-                               {"kind", json_quote(finding.kind)},
-                               {"member", id_or_null(finding.member)},
-                               {"message", json_quote(finding.text)}}));
-  Fields fields = {{"clusterID", id_or_null(cluster.id)},
-                   {"leader", id_or_null(leader_of(cluster))},
-                   {"members", array(members)},
-                   {"findings", array(problems)}};
+  Json all = {{"clusterID", id_or_null(cluster.id)},
+              {"leader", id_or_null(leader_of(cluster))},
+              {"members", json_array(cluster.members, std::bind_front(member_json, std::cref(cluster)))},
+              {"findings", json_array(findings, finding_json)}};
   if (const StandbyReport* standby = standby_of(cluster))
-    fields.emplace_back("standby", standby_json(*standby));
-  return object(fields);
+    all["standby"] = {{"role", standby->role},
+                      {"sourceURLs", standby->sources},
+                      {"lagRevisions", standby->lag_revisions},
+                      {"lagSeconds", standby->lag_s}};
+  return dump(all);
 }
 
 }  // namespace quorate::ctl::status
