@@ -18,8 +18,6 @@ struct Refused {
 };
 
 constexpr char kHelp[] = "help";
-// Stands for the first word that is no flag, and everything after it.
-constexpr char kRest[] = "rest";
 
 std::string hint_for(const std::string& name) {
   for (const RemovedFlag& removed : kRemovedFlags)
@@ -49,13 +47,6 @@ std::string advice_for_word(const std::string& word) {
 }
 
 [[noreturn]] void refuse(std::string message) { throw Refused{{2, std::move(message), {}}}; }
-
-po::option make_option(const std::string& key, std::string value) {
-  po::option option;
-  option.string_key = key;
-  option.value.push_back(std::move(value));
-  return option;
-}
 
 // etcd 3.5 ignores these while its v2 proxy is off.
 bool is_proxy_flag(std::string_view name) {
@@ -88,56 +79,50 @@ bool names_gate(const std::string& gates, std::string_view gate) {
   });
 }
 
-// Takes one flag, by Go's rules, off the front of `arguments`. Boost gives it what is left, again and again.
-std::vector<po::option> take_flag(std::vector<std::string>& arguments) {
-  std::string word = arguments.front();
-  if (word.size() < 2 || word[0] != '-' || word == "--") {
-    if (word == "--") arguments.erase(arguments.begin());
-    if (arguments.empty()) return {};
-    std::string first = arguments.front();
-    arguments.clear();
-    return {make_option(kRest, first)};
-  }
-  arguments.erase(arguments.begin());
-  std::string body = word.substr(word[1] == '-' ? 2 : 1);
-  if (body.empty() || body[0] == '-' || body[0] == '=') refuse("bad flag syntax: " + word);
-  size_t equals = body.find('=');
-  std::string name = body.substr(0, equals);
-  const std::optional<FlagType> type = type_of(name);
-  if (!type) {
-    if (name == "h" || name == kHelp) return {make_option(kHelp, "true")};
-    throw po::unknown_option(name);
-  }
-  if (equals != std::string::npos) return {make_option(name, body.substr(equals + 1))};
-  if (type == FlagType::kBool || type == FlagType::kIgnored) return {make_option(name, "true")};
-  if (arguments.empty()) refuse("--" + name + ": needs a value");
-  std::string value = arguments.front();
-  arguments.erase(arguments.begin());
-  return {make_option(name, value)};
-}
-
 const po::options_description& description() {
   static const po::options_description* all = [] {
     auto* made = new po::options_description;
-    for (const FlagRow& row : kFlags) made->add_options()(row.name, po::value<std::string>(), row.help);
-    for (const FormerFlag& former : kFormerFlags)
-      made->add_options()((std::string("experimental-") + former.name).c_str(), po::value<std::string>());
+    const auto add = [made](const std::string& name) {
+      const FlagType type = type_of(name).value_or(FlagType::kBool);
+      auto* value = po::value<std::string>();
+      if (type == FlagType::kBool || type == FlagType::kIgnored) value->implicit_value("true");
+      made->add_options()(name.c_str(), value);
+    };
+    for (const FlagRow& row : kFlags) add(row.name);
+    for (const FormerFlag& former : kFormerFlags) add(std::string("experimental-") + former.name);
     for (const RemovedFlag& removed : kRemovedFlags)
-      if (is_proxy_flag(removed.name)) made->add_options()(removed.name, po::value<std::string>());
-    made->add_options()(kHelp, po::value<std::string>())(kRest, po::value<std::string>());
+      if (is_proxy_flag(removed.name)) add(removed.name);
+    for (const char* name : {kHelp, "h"}) add(name);
     return made;
   }();
   return *all;
 }
 
+// Where Go differs from Boost: a value may be empty or look like a flag, and a switch takes no next word.
+std::vector<po::option> read_as_go(std::vector<std::string>& words) {
+  const std::string word = words[0];
+  const size_t begin = word.find_first_not_of('-'), equals = word.find('=');
+  if (begin == 0 || word == "-" || word == "--") return {};
+  if (begin > 2 || begin == equals) refuse("bad flag syntax: " + word);
+  const std::string name = word.substr(begin, equals - begin);
+  const po::option_description* flag = description().find_nothrow(name, false);
+  if (flag == nullptr) refuse("--" + name + ": there is no such flag" + hint_for(name));
+  if (equals != word.npos && equals + 1 < word.size()) return {};
+  const bool takes_next = equals == word.npos && flag->semantic()->min_tokens() != 0;
+  if (takes_next && words.size() == 1) refuse("--" + name + ": needs a value");
+  const po::option option(name, {takes_next ? words[1] : equals == word.npos ? "true" : ""});
+  words.erase(words.begin(), words.begin() + (takes_next ? 2 : 1));
+  return {option};
+}
+
 void apply(const po::parsed_options& parsed, CommandLine* out) {
   for (const po::option& option : parsed.options) {
     const std::string& value = option.value.front();
-    if (option.string_key == kHelp) {
+    if (option.string_key == kHelp || option.string_key == "h") {
       out->help = true;
       return;
     }
-    if (option.string_key == kRest)
+    if (option.position_key >= 0)
       throw Refused{{1, in_quotes(value) + " is not a valid flag; " + advice_for_word(value), {}}};
     if (const FormerFlag* former = find_former_flag(option.string_key)) {
       take_former_flag(*former, option.string_key, value, out);
@@ -198,18 +183,14 @@ void warn_of_carriage_returns(const FlagValues& flags, const Environment& enviro
 
 FlagError parse_command_line(const std::vector<std::string>& arguments, CommandLine* out) {
   try {
-    // Boost wants a style, though take_flag leaves nothing for its own parsers.
-    constexpr int kStyle = po::command_line_style::allow_long | po::command_line_style::long_allow_adjacent;
+    namespace style = po::command_line_style;
     po::command_line_parser parser(arguments);
-    parser.options(description()).style(kStyle).extra_style_parser(take_flag);
+    parser.options(description()).extra_style_parser(read_as_go);
+    parser.style(style::allow_long | style::long_allow_adjacent | style::allow_long_disguise);
     apply(parser.run(), out);
     return {};
   } catch (const Refused& refused) {
     return refused.error;
-  } catch (const po::unknown_option& unknown) {
-    std::string name = unknown.get_option_name();
-    name.erase(0, name.find_first_not_of('-'));
-    return {2, "--" + name + ": there is no such flag" + hint_for(name), {}};
   } catch (const po::error& error) {
     return {2, error.what(), {}};
   }
