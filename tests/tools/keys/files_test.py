@@ -76,8 +76,10 @@ class Files(Case):
                      '// ours\n{\n\t"/a/b": "é😀", /* why */\n\t"/a/c": "x\\ny\\n"\n}\n'):
             windows = text.replace("\n", "\r\n")
             for data in (text.replace("\n", "\r"), windows.encode("utf-8-sig"), windows.encode("utf-16"),
-                         text.encode("utf-16-le"), ("\ufeff" + text).encode("utf-16-be")):
+                         ("\ufeff" + text).encode("utf-16-be")):
                 self.assertEqual(plan(data), clean, data)
+            self.refused("UTF-16 with a byte order mark", "import", "-", stdin=text.encode("utf-16-le"))
+            self.refused("UTF-16 is cut off", "import", "-", stdin=text.encode("utf-16")[:-1])
 
     def test_scalars_stay_as_typed(self):
         in_yaml = ["007", "1.10", "no", "2027-01-01", "0x1F", "True", "12:30"]

@@ -1,5 +1,6 @@
 #include "tools/ctl/keys/input.h"
 
+#include <boost/locale/encoding_utf.hpp>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
@@ -37,24 +38,16 @@ std::string read_bytes(const std::string& path) {
   return bytes;
 }
 
-// A lone surrogate becomes invalid UTF-8.
-std::string from_utf16(std::string_view bytes, bool is_big_endian) {
-  const auto unit = [&](size_t at) -> uint32_t {
-    const uint8_t first = bytes[at], second = bytes[at + 1];
-    return is_big_endian ? first << 8 | second : second << 8 | first;
-  };
-  std::string text;
-  for (size_t at = 0; at + 1 < bytes.size(); at += 2) {
-    uint32_t value = unit(at);
-    if ((value & 0xfc00) == 0xd800 && at + 3 < bytes.size() && (unit(at + 2) & 0xfc00) == 0xdc00) {
-      at += 2;
-      value = 0x10000 + ((value & 0x3ff) << 10 | (unit(at) & 0x3ff));
-    }
-    append_rune(&text, value);
-  }
-  if (bytes.size() % 2 != 0)
-    throw InputError(place_after(text), "the file is cut off within a character; copy it again");
-  return text;
+// `bytes` begin with a byte order mark.
+std::string from_utf16(std::string_view bytes) try {
+  std::u16string units(bytes.size() / 2, 0);
+  std::memcpy(units.data(), bytes.data(), 2 * units.size());
+  if (units[0] != 0xfeff)
+    for (char16_t& unit : units) unit = __builtin_bswap16(unit);
+  if (bytes.size() % 2 != 0) throw boost::locale::conv::conversion_error();
+  return boost::locale::conv::utf_to_utf<char>(units, boost::locale::conv::stop);
+} catch (const boost::locale::conv::conversion_error&) {
+  throw InputError({}, "the file's UTF-16 is cut off or damaged; copy it again, or save it as UTF-8");
 }
 
 }  // namespace
@@ -80,16 +73,16 @@ InputError::InputError(Place place, const std::string& problem)
 
 std::string read_input(const std::string& path) {
   std::string text = read_bytes(path);
-  const bool is_big_endian = text.starts_with("\xfe\xff") || text.starts_with('\0');
-  if (is_big_endian || text.starts_with("\xff\xfe") || (text.size() > 1 && text[1] == 0))
-    text = from_utf16(text, is_big_endian);
+  if (text.starts_with("\xfe\xff") || text.starts_with("\xff\xfe")) text = from_utf16(text);
   size_t size = 0;
   for (size_t at = text.starts_with("\xef\xbb\xbf") ? 3 : 0; at < text.size(); ++at) {
     if (text[at] != '\r' || text[at + 1] != '\n') text[size++] = text[at] == '\r' ? '\n' : text[at];
   }
   text.resize(size);
   if (const size_t at = find_non_text(text); at != text.npos)
-    throw InputError(place_after({text.data(), at}), "this is not a valid character; save the file as UTF-8");
+    throw InputError(
+        place_after({text.data(), at}),
+        "this is not a valid character; save the file as UTF-8, or as UTF-16 with a byte order mark");
   return text;
 }
 

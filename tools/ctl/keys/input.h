@@ -21,8 +21,9 @@ class InputError : public std::runtime_error {
   InputError(Place place, const std::string& problem);
 };
 
-// The whole file as UTF-8 with LF and no byte order mark. It may also be UTF-16, and have CRLF or CR. The
-// path "-" is standard input. Throws Failure if it cannot be read, and InputError if it is not text.
+// The whole file as UTF-8 with LF and no byte order mark. It may also be UTF-16 with that mark, and have CRLF
+// or CR. The path "-" is standard input. Throws Failure if it cannot be read, and InputError if it is not
+// text.
 std::string read_input(const std::string& path);
 
 }  // namespace quorate::ctl::keys
