@@ -7,6 +7,7 @@
 #include "quorate/plugin/auth_login.h"
 #include "quorate/plugin/auth_revocation.h"
 #include "quorate/plugin/duration.h"
+#include "quorate/plugin/options.h"
 #include "signer.h"
 
 namespace quorate::jwt {
@@ -29,38 +30,26 @@ ByteView view_of(const json_t* string) { return {json_string_value(string), json
 struct Options {
   const Method* method = nullptr;
   std::string private_key, public_key;  // paths
-  double ttl_s = 300;
+  double ttl_s = 0;
 };
 
-Status set_option(const std::string& name, const std::string& value, Options* out) {
-  if (name == "priv-key") {
-    out->private_key = value;
-  } else if (name == "pub-key") {
-    out->public_key = value;
-  } else if (name == "sign-method") {
-    out->method = find_method(value);
-    if (out->method == nullptr)
-      return invalid("option sign-method: '" + value + "' is not one of " + method_names());
-  } else if (name == "ttl") {
-    constexpr uint64_t kMaxNs = 9'300'000'000'000'000'000u;  // Go's longest duration, rounded up
-    const std::string_view duration = std::string_view(value).substr(value.starts_with('+') ? 1 : 0);
-    out->ttl_s = static_cast<double>(plugin::parse_duration(duration, kMaxNs).value_or(0)) / 1e9;
-    if (out->ttl_s <= 0)
-      return invalid("option ttl: '" + value + "' is not a positive duration such as 10m or 1h30m");
-  } else {
-    return invalid("unknown option '" + name + "'; known: sign-method, priv-key, pub-key, ttl");
-  }
-  return {};
-}
-
 Status parse_options(plugin::View<plugin::Option> given, Options* out) {
-  for (const plugin::Option& option : given) {
-    std::string value(option.value.chars(), option.value.size);
-    if (value.size() >= 2 && value.front() == '"' && value.back() == '"')
-      value = value.substr(1, value.size() - 2);
-    if (Status s = set_option({option.key.chars(), option.key.size}, value, out); !s.ok()) return s;
-  }
-  return {};
+  constexpr uint64_t kMaxNs = 9'300'000'000'000'000'000u;  // Go's longest duration, rounded up
+  std::string method, ttl = "5m";
+  plugin::OptionTable table;
+  table.text("sign-method", &method)
+      .text("priv-key", &out->private_key)
+      .text("pub-key", &out->public_key)
+      .text("ttl", &ttl);
+  if (Status s = table.apply(given); !s.ok()) return s;
+  out->method = find_method(method);
+  if (out->method == nullptr && !method.empty())
+    return invalid("option sign-method: '" + method + "' is not one of " + method_names());
+  const std::string_view duration = std::string_view(ttl).substr(ttl.starts_with('+') ? 1 : 0);
+  out->ttl_s = static_cast<double>(plugin::parse_duration(duration, kMaxNs).value_or(0)) / 1e9;
+  return out->ttl_s > 0
+             ? Status()
+             : invalid("option ttl: '" + ttl + "' is not a positive duration such as 10m or 1h30m");
 }
 
 Status check_complete(const Options& options) {

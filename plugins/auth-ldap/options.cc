@@ -15,24 +15,8 @@ namespace {
 using plugin::Code;
 using plugin::Status;
 
-constexpr std::string_view kUser = "{user}", kDn = "{dn}", kRolePrefix = "roles.";
+constexpr std::string_view kUser = "{user}", kDn = "{dn}";
 constexpr uint64_t kMaxTimeoutMs = 4500;  // the host gives up after 5 s
-
-enum class Type { kPath, kName, kFilter };
-struct TextOption {
-  std::string_view name;
-  std::string Options::*field;
-  Type type;
-};
-constexpr TextOption kTextOptions[] = {{"ca-file", &Options::ca_file, Type::kPath},
-                                       {"cert-file", &Options::cert_file, Type::kPath},
-                                       {"key-file", &Options::key_file, Type::kPath},
-                                       {"user-dn", &Options::user_dn, Type::kName},
-                                       {"user-base", &Options::user_base, Type::kName},
-                                       {"user-filter", &Options::user_filter, Type::kFilter},
-                                       {"bind-dn", &Options::bind_dn, Type::kName},
-                                       {"bind-password-file", &Options::bind_password_file, Type::kPath},
-                                       {"group-filter", &Options::group_filter, Type::kFilter}};
 
 Status invalid(const std::string& text) { return Status(Code::kInvalid, text); }
 Status wrong(std::string_view name, const std::string& value, const char* problem) {
@@ -70,8 +54,7 @@ bool is_dn(const std::string& text) {
   return ok;
 }
 
-Status set_servers(const std::string& value, Options* out) {
-  out->servers.clear();
+Status add_servers(const std::string& value, Options* out) {
   for (const std::string& url : split(value, ", \t\r\n")) {
     LDAPURLDesc* parsed = nullptr;
     const int result = ldap_url_parse(url.c_str(), &parsed);
@@ -87,10 +70,12 @@ Status set_servers(const std::string& value, Options* out) {
   return {};
 }
 
-Status add_role(std::string_view name, const std::string& value, Options* out) {
-  const std::string_view role = name.substr(kRolePrefix.size());
-  if (role.empty() || role.size() > plugin::kMaxNameBytes)
-    return invalid("option " + std::string(name) + ": a role's name has 1 to 1024 bytes");
+Status add_role(const std::string& role, const std::vector<std::string>& lists, Options* out) {
+  const std::string name = "roles." + role;
+  if (role.size() > plugin::kMaxNameBytes)
+    return invalid("option " + name + ": a role's name has 1 to 1024 bytes");
+  std::string value;
+  for (const std::string& list : lists) value.append(value.empty() ? "" : ";").append(list);
   const std::vector<std::string> groups = split(value, ";");
   if (groups.empty()) return wrong(name, value, "names no group");
   for (const std::string& group : groups) {
@@ -100,51 +85,21 @@ Status add_role(std::string_view name, const std::string& value, Options* out) {
   return {};
 }
 
-Status set_text(const TextOption& option, const std::string& value, Options* out) {
-  if (option.type == Type::kPath && value.empty()) return wrong(option.name, value, "is not a path");
-  // Active Directory also takes user@domain for a bind DN.
-  if (option.type == Type::kName && (option.name == "bind-dn" ? value.empty() : !is_dn(expand(value, "x"))))
-    return wrong(option.name, value, "is not a DN");
-  if (option.type == Type::kFilter && !(value.starts_with('(') && value.ends_with(')')))
-    return wrong(option.name, value, "is not a filter in parentheses");
-  if (option.name == "user-dn" && !has(value, kUser)) return wrong(option.name, value, "lacks {user}");
-  if (option.name == "group-filter" && !has(value, kUser) && !has(value, kDn))
-    return wrong(option.name, value, "lacks {dn} or {user}, so every user would be in the group");
-  out->*option.field = value;
-  return {};
-}
-
-Status set_option(const plugin::Option& option, plugin::HostServices* host, Options* out) {
-  const std::string_view name = plugin::name_of(option);
-  std::string value(option.value.chars(), option.value.size);
-  if (plugin::is_list(option)) {
-    if (name != "url" && !name.starts_with(kRolePrefix))
-      return invalid("option " + std::string(name) + ": is a list; give a single value");
-    std::replace(value.begin(), value.end(), '\0', name == "url" ? ',' : ';');
-  }
-  if (value.find('\0') != std::string::npos)
-    return invalid("option " + std::string(name) + " has a NUL byte");
-  if (name == "url") return set_servers(value, out);
-  if (name.starts_with(kRolePrefix)) return add_role(name, value, out);
-  if (name == "recheck-streams")
-    return plugin::OptionTable()
-        .boolean("recheck-streams", &out->rechecks_streams.emplace())
-        .apply({&option, 1});
-  if (name == "timeout-ms" || name == "cache-seconds") {
-    return plugin::OptionTable()
-        .integer("timeout-ms", &out->timeout_ms, 10, kMaxTimeoutMs)
-        .integer("cache-seconds", &out->cache_seconds, 0, 3600)
-        .apply({&option, 1});
-  }
-  std::string known = "url";
-  for (const TextOption& text : kTextOptions) {
-    if (name == text.name && text.type == Type::kPath && !value.empty())
-      value = std::filesystem::absolute(plugin::resolve_path(host, value));
-    if (name == text.name) return set_text(text, value, out);
-    known.append(", ").append(text.name);
-  }
-  return invalid("unknown option '" + std::string(name) + "'; known: " + known +
-                 ", roles.ROLE, timeout-ms, cache-seconds, recheck-streams");
+// An empty name counts as absent. Active Directory also takes user@domain for bind-dn, so that is not
+// checked.
+Status check_names(const Options& options) {
+  using Named = std::pair<const char*, std::string>;
+  for (const auto& [name, dn] : {Named("user-dn", options.user_dn), Named("user-base", options.user_base)})
+    if (!dn.empty() && !is_dn(expand(dn, "x"))) return wrong(name, dn, "is not a DN");
+  if (!options.user_dn.empty() && !has(options.user_dn, kUser))
+    return wrong("user-dn", options.user_dn, "lacks {user}");
+  for (const auto& [name, filter] :
+       {Named("user-filter", options.user_filter), Named("group-filter", options.group_filter)})
+    if (!filter.empty() && !(filter.starts_with('(') && filter.ends_with(')')))
+      return wrong(name, filter, "is not a filter in parentheses");
+  if (has(options.group_filter, kUser) || has(options.group_filter, kDn)) return {};
+  return wrong("group-filter", options.group_filter,
+               "lacks {dn} or {user}, so every user would be in the group");
 }
 
 void append_escaped(std::string_view value, std::string* out) {
@@ -159,9 +114,28 @@ void append_escaped(std::string_view value, std::string* out) {
 }  // namespace
 
 Status parse_options(plugin::View<plugin::Option> given, plugin::HostServices* host, Options* out) {
-  for (const plugin::Option& option : given)
-    if (Status s = set_option(option, host, out); !s.ok()) return s;
-  return {};
+  std::vector<std::string> urls;
+  std::map<std::string, std::vector<std::string>> roles;
+  bool rechecks_streams = false;
+  plugin::OptionTable table;
+  table.list("url", &urls).lists("roles", &roles).boolean("recheck-streams", &rechecks_streams);
+  table.path("ca-file", &out->ca_file).path("cert-file", &out->cert_file).path("key-file", &out->key_file);
+  table.text("user-dn", &out->user_dn)
+      .text("user-base", &out->user_base)
+      .text("user-filter", &out->user_filter);
+  table.text("bind-dn", &out->bind_dn).path("bind-password-file", &out->bind_password_file);
+  table.text("group-filter", &out->group_filter).integer("cache-seconds", &out->cache_seconds, 0, 3600);
+  if (Status s = table.integer("timeout-ms", &out->timeout_ms, 10, kMaxTimeoutMs).apply(given, host); !s.ok())
+    return s;
+  if (std::ranges::count(given, "recheck-streams", plugin::name_of) != 0)
+    out->rechecks_streams = rechecks_streams;
+  for (std::string* path : {&out->ca_file, &out->cert_file, &out->key_file, &out->bind_password_file})
+    if (!path->empty()) *path = std::filesystem::absolute(*path);
+  for (const std::string& list : urls)
+    if (Status s = add_servers(list, out); !s.ok()) return s;
+  for (const auto& [role, lists] : roles)
+    if (Status s = add_role(role, lists, out); !s.ok()) return s;
+  return check_names(*out);
 }
 
 Status check_complete(const Options& options) {

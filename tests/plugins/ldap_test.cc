@@ -470,7 +470,7 @@ TEST_F(Ldap, AWrongOptionEndsTheStart) {
       {{{"url", slapd.ldap_url.substr(7)}}, "is not ldaps://HOST"},
       {{{"url", "ldapi" + slapd.ldap_url.substr(4)}}, "is not ldaps://HOST"},
       {{{"url", slapd.ldaps_url + "/dc=test"}}, "is not ldaps://HOST"},
-      {{{"uri", "x"}}, "unknown option 'uri'; known: url"},
+      {{{"uri", "x"}}, "unknown option 'uri'; did you mean 'url'?"},
       {{{"user-dn", "uid=ann,dc=test"}}, "lacks {user}"},
       {{{"user-dn", "{user}@test"}}, "is not a DN"},
       {{{"user-dn", "uid={user},dc=test"}}, "set either"},
