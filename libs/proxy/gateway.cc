@@ -18,7 +18,6 @@ namespace quorate::host {
 namespace {
 
 using command_line::Token;
-using plugin::Code;
 using plugin::LogLevel;
 using plugin::Status;
 
@@ -62,8 +61,6 @@ std::string gateway_help() {
   }
   return text;
 }
-
-Status invalid(const std::string& text) { return Status(Code::kInvalid, text); }
 
 // "host:port", or the same as an http or https URL.
 Status parse_address(const std::string& flag, std::string_view text, bool to_listen, std::string* out) {

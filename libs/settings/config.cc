@@ -18,12 +18,9 @@
 
 namespace quorate::host {
 
-using plugin::Code;
 using plugin::Status;
 
 namespace {
-
-Status invalid(const std::string& text) { return Status(Code::kInvalid, text); }
 
 Status at(const FlagValues& values, const char* name, const Status& status) {
   return status.ok() ? status : invalid(values.where(name) + ": " + status.text());

@@ -12,8 +12,6 @@ using plugin::Status;
 
 namespace {
 
-Status invalid(const std::string& text) { return Status(plugin::Code::kInvalid, text); }
-
 // "a=http://1.1.1.1:2380,b=...", in order.
 std::string cluster_text(const Members& members) {
   std::vector<std::string> pairs;

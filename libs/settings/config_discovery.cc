@@ -8,8 +8,6 @@ namespace {
 using plugin::LogLevel;
 using plugin::Status;
 
-Status invalid(const std::string& text) { return Status(plugin::Code::kInvalid, text); }
-
 // A member whose host name does not resolve yet stays in the list. If it were left out, this member would
 // found another cluster than the others.
 Status members_of(const Config& config, const SrvQuery& query, const std::vector<std::string>& urls,

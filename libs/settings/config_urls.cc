@@ -11,12 +11,9 @@
 
 namespace quorate::host {
 
-using plugin::Code;
 using plugin::Status;
 
 namespace {
-
-Status invalid(const std::string& text) { return Status(Code::kInvalid, text); }
 
 bool is_port(std::string_view text) {
   std::optional<uint64_t> port = parse_unsigned(text);

@@ -14,12 +14,9 @@
 
 namespace quorate::host {
 
-using plugin::Code;
 using plugin::Status;
 
 namespace {
-
-Status invalid(const std::string& text) { return Status(Code::kInvalid, text); }
 
 // "file:line"; yaml-cpp counts from 0, and knows no place for nodes that do not exist.
 std::string place(const std::string& file, const YAML::Mark& mark) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/numbers.h"
 #include "libs/command_line/command_line.h"
 #include "quorate/plugin/duration.h"
 #include "quorate/plugin/size.h"
@@ -16,26 +17,14 @@ std::optional<bool> parse_bool(std::string_view text) { return command_line::par
 
 namespace {
 
-int digit_of(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return 99;
-}
-
 // As Go reads them, with underscores between digits and behind the base's prefix, if there was one.
-std::optional<uint64_t> parse_digits(std::string_view text, uint64_t base, bool has_prefix = true) {
-  if (text.empty() || text.back() == '_') return {};
+std::optional<uint64_t> parse_digits(std::string_view text, int base, bool has_prefix = true) {
+  if (text.ends_with('_') || text.find("__") != text.npos || (!has_prefix && text.starts_with('_')))
+    return {};
+  std::string digits(text);
+  std::erase(digits, '_');
   uint64_t value = 0;
-  bool may_part = has_prefix;
-  for (char c : text) {
-    if (c == '_' && std::exchange(may_part, false)) continue;
-    auto digit = static_cast<uint64_t>(digit_of(c));
-    if (digit >= base || value > (UINT64_MAX - digit) / base) return {};
-    value = value * base + digit;
-    may_part = true;
-  }
-  return value;
+  return parse_number(digits, &value, base) ? std::optional(value) : std::nullopt;
 }
 
 }  // namespace

@@ -45,6 +45,8 @@ class FlagValues {
   std::vector<FlagValue> values_;
 };
 
+inline plugin::Status invalid(const std::string& text) { return {plugin::Code::kInvalid, text}; }
+
 // The texts of Go's flag package: what they mean, or nothing.
 std::optional<bool> parse_bool(std::string_view text);
 std::optional<uint64_t> parse_unsigned(std::string_view text);

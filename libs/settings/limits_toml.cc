@@ -4,13 +4,13 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cmath>
 #include <functional>
 #include <map>
 #include <memory>
 #include <set>
 
+#include "base/numbers.h"
 #include "libs/settings/config_file.h"
 #include "libs/settings/flags_values.h"
 #include "libs/settings/toml_reader.h"
@@ -47,11 +47,9 @@ std::optional<Network> parse_network(std::string_view text) {
     return std::nullopt;
   if (slash == std::string_view::npos) return network;
   uint8_t length = 0;
-  const auto [end, error] = std::from_chars(text.data() + slash + 1, text.data() + text.size(), length);
+  if (!parse_number(text.substr(slash + 1), &length)) return std::nullopt;
   const unsigned bits = length + (is_v4 ? Network::kMappedBits : 0);
-  if (error != std::errc() || end != text.data() + text.size() || bits > Network::kAllBits)
-    return std::nullopt;
-  return network.masked(bits);
+  return bits > Network::kAllBits ? std::nullopt : std::optional(network.masked(bits));
 }
 
 // Finds the narrowest network that holds an address.

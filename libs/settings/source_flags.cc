@@ -16,8 +16,6 @@ constexpr std::pair<const char*, const char*> kTlsFlags[] = {
     {"standby-cert-file", "peer-client-cert-file"},
     {"standby-key-file", "peer-client-key-file"}};
 
-Status invalid(const std::string& text) { return {plugin::Code::kInvalid, text}; }
-
 bool has_secure_url(const Config& config) {
   std::vector<Url> urls;
   return parse_urls(config.values.text("standby-of"), &urls).ok() &&

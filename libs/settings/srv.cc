@@ -39,8 +39,7 @@ std::optional<std::vector<std::string>> parse_srv_response(const std::string& re
         dn_expand(bytes, bytes + response.size(), data + kNameOffset, name, sizeof name) < 0)
       return std::nullopt;
     // Members compute their ids from the URLs, and name servers need not agree on the case.
-    std::string host = name;
-    host = lower_case(host);
+    const std::string host = lower_case(name);
     // The target "." says that the domain does not offer the service.
     if (!host.empty()) by_priority.emplace(ns_get16(data), host + ":" + std::to_string(ns_get16(data + 4)));
   }

@@ -48,8 +48,7 @@ std::string aligned(const std::vector<Row>& rows) {
 
 // Drops columns until the table fits the width: first those without any count, and never the sorted one.
 std::string fitted(std::vector<Row> rows, LoadRequest::Order order, size_t width) {
-  std::string sorted = split(kLoadOrders, ' ').at(order);
-  sorted = upper_case(sorted);
+  const std::string sorted = upper_case(split(kLoadOrders, ' ').at(order));
   const auto fits = [&] {
     return width == 0 || std::ranges::all_of(split(aligned(rows), '\n'), [&](const std::string& line) {
              return columns_of(line) <= width;

@@ -26,8 +26,7 @@ constexpr std::chrono::seconds kTimeout(4);
 
 std::string canonical(std::string name) {
   if (name.ends_with('.')) name.pop_back();
-  name = lower_case(name);
-  return name;
+  return lower_case(name);
 }
 
 bool matches(const std::string& pattern, const std::string& name) {
