@@ -1,7 +1,5 @@
 #include "libs/settings/config_urls.h"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 
 #include "base/strings.h"
@@ -39,12 +37,6 @@ Status split_authority(std::string_view authority, Url* out, bool any_port) {
   if (any_port ? !is_digits : !is_port(out->port))
     return invalid("the port is not a number from 0 to 65535: " + out->text);
   return {};
-}
-
-bool is_ip(const std::string& host) {
-  unsigned char bytes[sizeof(in6_addr)];
-  return inet_pton(AF_INET, host.c_str(), bytes) == 1 ||
-         inet_pton(AF_INET6, host.substr(0, host.find('%')).c_str(), bytes) == 1;
 }
 
 }  // namespace
@@ -113,7 +105,7 @@ std::vector<std::string> texts_of(const std::vector<Url>& urls) {
 Status check_bind_url(const Url& url) {
   std::vector<SocketAddress> socket;
   if (url.is_unix()) return resolve(url.address(), true, &socket);  // whose path may be too long
-  if (url.host == "localhost" || is_ip(url.host)) return {};
+  if (url.host == "localhost" || !canonical_ip(url.host).empty()) return {};
   return invalid("expected IP in URL for binding (" + url.text +
                  "); use an IP address of this machine, or 0.0.0.0 for all");
 }

@@ -1,17 +1,19 @@
 #include "libs/io/address/address.h"
 
-#include <arpa/inet.h>
 #include <netdb.h>
-#include <netinet/in.h>
 #include <sys/un.h>
 
 #include <algorithm>
+#include <boost/asio/ip/tcp.hpp>
 #include <cstddef>
 #include <cstring>
+
+#include "base/numbers.h"
 
 namespace quorate::host {
 namespace {
 
+namespace ip = boost::asio::ip;
 using plugin::Code;
 using plugin::Status;
 
@@ -42,20 +44,13 @@ bool SocketAddress::is_loopback() const {
 
 std::string SocketAddress::text() const {
   if (is_unix()) return "unix:" + path();
-  char host[INET6_ADDRSTRLEN] = "?";
-  if (family() == AF_INET) {
-    auto* in = reinterpret_cast<const sockaddr_in*>(&storage);
-    inet_ntop(AF_INET, &in->sin_addr, host, sizeof host);
-    return std::string(host) + ":" + std::to_string(ntohs(in->sin_port));
-  }
-  if (family() != AF_INET6) return {};
-  auto* in6 = reinterpret_cast<const sockaddr_in6*>(&storage);
-  if (IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr)) {
-    inet_ntop(AF_INET, in6->sin6_addr.s6_addr + 12, host, sizeof host);
-    return std::string(host) + ":" + std::to_string(ntohs(in6->sin6_port));
-  }
-  inet_ntop(AF_INET6, &in6->sin6_addr, host, sizeof host);
-  return "[" + std::string(host) + "]:" + std::to_string(ntohs(in6->sin6_port));
+  if (family() != AF_INET && family() != AF_INET6) return {};
+  ip::tcp::endpoint endpoint;
+  std::memcpy(endpoint.data(), &storage, endpoint.capacity());
+  ip::address host = endpoint.address();
+  if (host.is_v6() && host.to_v6().is_v4_mapped()) host = ip::make_address_v4(ip::v4_mapped, host.to_v6());
+  const std::string port = ":" + std::to_string(endpoint.port());
+  return host.is_v4() ? host.to_string() + port : "[" + canonical_ip(host.to_string()) + "]" + port;
 }
 
 Status resolve(const std::string& address, bool to_listen, std::vector<SocketAddress>* out) {
@@ -69,8 +64,7 @@ Status resolve(const std::string& address, bool to_listen, std::vector<SocketAdd
   if (colon == std::string::npos) return Status(Code::kInvalid, address + ": has no port");
   std::string host = address.substr(0, colon);
   std::string port = address.substr(colon + 1);
-  if (port.empty() || port.size() > 5 || port.find_first_not_of("0123456789") != std::string::npos ||
-      std::stoul(port) > 65535)
+  if (uint16_t number = 0; port.size() > 5 || !parse_number(port, &number))
     return Status(Code::kInvalid, address + ": the port is not a number from 0 to 65535");
   if (host.size() >= 2 && host.front() == '[' && host.back() == ']') {
     host = host.substr(1, host.size() - 2);
@@ -104,10 +98,15 @@ Status resolve(const std::string& address, bool to_listen, std::vector<SocketAdd
 bool needs_lookup(const std::string& address) {
   const size_t colon = address.rfind(':');
   if (address.starts_with("unix:") || colon == std::string::npos || colon == 0) return false;
-  in6_addr ip{};
-  if (address.front() == '[' && address[colon - 1] == ']')
-    return inet_pton(AF_INET6, address.substr(1, colon - 2).c_str(), &ip) != 1;
-  return inet_pton(AF_INET, address.substr(0, colon).c_str(), &ip) != 1;
+  const size_t brackets = address.front() == '[' && address[colon - 1] == ']' ? 1 : 0;
+  return address.find('%') != address.npos ||
+         canonical_ip(address.substr(brackets, colon - 2 * brackets)).empty();
+}
+
+std::string canonical_ip(const std::string& text) {
+  boost::system::error_code error;
+  const ip::address address = ip::make_address(text.substr(0, text.find('%')), error);
+  return error ? "" : address.to_string();
 }
 
 void order_to_listen(bool is_wildcard, std::vector<SocketAddress>* addresses) {

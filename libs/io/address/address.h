@@ -33,6 +33,9 @@ plugin::Status resolve(const std::string& address, bool to_listen, std::vector<S
 // Whether resolve() has to ask the system's resolver: the host is neither empty nor an IP address.
 bool needs_lookup(const std::string& address);
 
+// The usual form of an IP address, without its zone. Empty if `text` is no IP address.
+std::string canonical_ip(const std::string& text);
+
 // The order in which a listener tries the addresses of one name, of which it takes the first that works. Of
 // the wildcard IPv6, which serves both; of a name IPv4, as Go and so etcd do: `localhost` is ::1 first in
 // many an /etc/hosts, and clients look for it at 127.0.0.1.

@@ -33,16 +33,6 @@ bool matches(const std::string& pattern, const std::string& name) {
   return pattern.starts_with("*.") ? name.ends_with(std::string_view(pattern).substr(1)) : name == pattern;
 }
 
-// Without the zone; empty if `text` is no IP address.
-std::string canonical_ip(const std::string& text) {
-  const std::string ip = text.substr(0, text.find('%'));
-  const int family = ip.find(':') == std::string::npos ? AF_INET : AF_INET6;
-  in6_addr bytes{};
-  char out[INET6_ADDRSTRLEN] = "";
-  if (inet_pton(family, ip.c_str(), &bytes) == 1) inet_ntop(family, &bytes, out, sizeof out);
-  return out;
-}
-
 // "4.3.2.1.in-addr.arpa" for 1.2.3.4; empty if `ip` is no IP address.
 std::string reverse_zone_name(const std::string& ip) {
   constexpr std::string_view kHex = "0123456789abcdef";
@@ -85,21 +75,14 @@ std::vector<std::string> names_in_hosts(std::istream& hosts, const std::string& 
 
 std::vector<std::string> names_in_response(std::span<const unsigned char> response) {
   std::vector<std::string> names;
-  if (response.size() < NS_HFIXEDSZ) return names;
-  const unsigned char *begin = response.data(), *end = begin + response.size(), *at = begin + NS_HFIXEDSZ;
-  const auto number = [](const unsigned char* bytes) { return bytes[0] << 8 | bytes[1]; };
-  const int questions = number(begin + 4), answers = number(begin + 6);
-  for (int i = 0; i < questions + answers; ++i) {
-    const int owner = dn_skipname(at, end), fixed = i < questions ? NS_QFIXEDSZ : NS_RRFIXEDSZ;
-    if (owner < 0 || end - at < owner + fixed) break;
-    const int type = number(at + owner);
-    at += owner + fixed;
-    if (i < questions) continue;
-    const int length = number(at - 2);
-    if (end - at < length) break;
+  ns_msg message;
+  if (ns_initparse(response.data(), static_cast<int>(response.size()), &message) != 0) return names;
+  ns_rr record;
+  for (int i = 0; ns_parserr(&message, ns_s_an, i, &record) == 0; ++i) {
     char name[NS_MAXDNAME];
-    if (type == ns_t_ptr && dn_expand(begin, end, at, name, sizeof name) > 0) names.emplace_back(name);
-    at += length;
+    if (ns_rr_type(record) == ns_t_ptr &&
+        dn_expand(ns_msg_base(message), ns_msg_end(message), ns_rr_rdata(record), name, sizeof name) > 0)
+      names.emplace_back(name);
   }
   return names;
 }
