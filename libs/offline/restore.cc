@@ -8,7 +8,6 @@
 #include "libs/offline/dry_run.h"
 #include "libs/offline/session.h"
 #include "libs/process/notify.h"
-#include "libs/settings/restore_flags.h"
 #include "quorate/offline.h"
 
 namespace quorate::host {

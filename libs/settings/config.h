@@ -11,6 +11,7 @@
 #include "libs/settings/config_urls.h"
 #include "libs/settings/container.h"
 #include "libs/settings/flags_parse.h"
+#include "quorate/backup.h"
 #include "quorate/options.h"
 #include "quorate/plugin/transport.h"
 
@@ -90,6 +91,9 @@ struct NameWait {
 // The rules that hold for a data directory that is still empty: a member that has data ignores --initial-*.
 // Blocks for names, where URLs that ought to be the same are written in different ways.
 plugin::Status check_bootstrap(const Config& config, const NameWait& wait = {});
+
+// --restore-from, and the flags that go with it. The path is empty if no restore is asked for.
+plugin::Status read_restore_flags(const Config& config, RestoreOptions* out);
 
 // One line per flag: name: "value"  # where from. The value is what the node goes by, not what was written:
 // for an empty --data-dir the folder, for a quota of 0 its bytes. Given as flags, the values say the same

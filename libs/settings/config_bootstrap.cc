@@ -112,4 +112,22 @@ Status check_bootstrap(const Config& config, const NameWait& wait) {
   return {};
 }
 
+Status read_restore_flags(const Config& config, RestoreOptions* out) {
+  const FlagValues& values = config.values;
+  *out = {.path = values.text("restore-from"),
+          .mark_compacted = values.boolean("mark-compacted"),
+          .skip_hash_check = values.boolean("skip-hash-check")};
+  if (values.get("bump-revision").given()) out->bump_revision = values.number("bump-revision");
+  // Ignoring it would serve an empty store in place of the restored one.
+  if (out->path.empty() && values.get("restore-from").source == FlagSource::kFlag)
+    return {plugin::Code::kInvalid, "--restore-from is empty; name a snapshot, or remove the flag"};
+
+  if (!out->path.empty()) return {};
+  if (out->skip_hash_check) return {plugin::Code::kInvalid, "--skip-hash-check requires --restore-from"};
+  if (!config.node.force_new_cluster && (out->bump_revision.value_or(0) != 0 || out->mark_compacted))
+    return {plugin::Code::kInvalid,
+            "--bump-revision and --mark-compacted require --restore-from or --force-new-cluster"};
+  return {};
+}
+
 }  // namespace quorate::host
