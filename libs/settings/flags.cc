@@ -8,30 +8,6 @@
 
 namespace quorate::host {
 
-const char* type_name(FlagType type) {
-  switch (type) {
-    case FlagType::kText:
-      return "text";
-    case FlagType::kBool:
-      return "bool";
-    case FlagType::kUnsigned:
-      return "number";
-    case FlagType::kUnsigned32:
-      return "32-bit number";
-    case FlagType::kSigned:
-      return "signed number";
-    case FlagType::kDuration:
-      return "duration";
-    case FlagType::kUrls:
-      return "URLs";
-    case FlagType::kList:
-      return "list";
-    case FlagType::kIgnored:
-      return "anything";
-  }
-  return "";
-}
-
 size_t flag_index(std::string_view name) {
   for (size_t i = 0; i < kFlags.size(); ++i)
     if (name == kFlags[i].name) return i;

@@ -22,7 +22,6 @@ enum class FlagType : uint32_t {
   kList,      // comma-separated; in YAML a list
   kIgnored,   // of long ago: accepted with whatever value
 };
-const char* type_name(FlagType type);
 
 enum class Verdict : uint32_t {
   kHonoured,
