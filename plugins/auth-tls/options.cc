@@ -3,8 +3,8 @@
 #include <openssl/ssl.h>
 
 #include <charconv>
+#include <deque>
 #include <map>
-#include <variant>
 
 #include "quorate/plugin/auth.h"
 #include "quorate/plugin/options.h"
@@ -15,7 +15,6 @@ namespace {
 using plugin::Code;
 using plugin::Status;
 using List = std::vector<std::string>;
-using Table = std::map<std::string, std::variant<NamedFile*, bool*, List*, std::string*>>;
 
 constexpr char kDefaultCiphers[] = "ECDHE+AESGCM:ECDHE+CHACHA20";
 
@@ -33,11 +32,18 @@ List split(std::string_view text) {
   return items;
 }
 
+struct Table : plugin::OptionTable {
+  const char* keep(std::string name) { return names.emplace_back(std::move(name)).c_str(); }
+  void add_list(const std::string& name, List* into) { list(keep(name), lists[name] = into); }
+  std::deque<std::string> names;  // OptionTable only points to them
+  std::map<std::string, List*> lists;
+};
+
 void add_endpoint(EndpointOptions* e, Table* table) {
   const std::string prefix = e->prefix(), side = e->is_peer ? "peer-" : "client-";
   const auto add_file = [&](const std::string& option, NamedFile* file) {
     file->option = option;
-    table->emplace(option, file);
+    table->text(file->option.c_str(), &file->path);
   };
   add_file(prefix + "cert-file", &e->cert);
   add_file(prefix + "key-file", &e->key);
@@ -45,11 +51,11 @@ void add_endpoint(EndpointOptions* e, Table* table) {
   add_file(prefix + "client-key-file", &e->dial_key);
   add_file(prefix + "trusted-ca-file", &e->ca);
   add_file(side + "crl-file", &e->crl);
-  table->emplace(prefix + "client-cert-auth", &e->client_cert_auth);
-  table->emplace(side + "cert-allowed-cn", &e->allowed_cns);
-  table->emplace(side + "cert-allowed-hostname", &e->allowed_hostnames);
-  table->emplace(prefix + "auto-tls", &e->auto_tls);
-  table->emplace(prefix + "auto-tls-hosts", &e->auto_tls_hosts);
+  table->boolean(table->keep(prefix + "client-cert-auth"), &e->client_cert_auth);
+  table->add_list(side + "cert-allowed-cn", &e->allowed_cns);
+  table->add_list(side + "cert-allowed-hostname", &e->allowed_hostnames);
+  table->boolean(table->keep(prefix + "auto-tls"), &e->auto_tls);
+  table->add_list(prefix + "auto-tls-hosts", &e->auto_tls_hosts);
 }
 
 Status add_rules(const plugin::Option& option, RoleRules* out) {
@@ -76,28 +82,13 @@ Status add_rules(const plugin::Option& option, RoleRules* out) {
   return {};
 }
 
+// Unlike in other plugins, paths are absolute, and a list may be one text with commas.
 Status set(const Table& table, const plugin::Option& option) {
+  if (Status s = table.apply({&option, 1}); !s.ok()) return s;
   const std::string key(plugin::name_of(option)), value(option.value.chars(), option.value.size);
-  const auto at = table.find(key);
-  if (at == table.end()) {
-    const auto nearest = std::min_element(table.begin(), table.end(), [&](const auto& a, const auto& b) {
-      return plugin::OptionTable::distance(key, a.first) < plugin::OptionTable::distance(key, b.first);
-    });
-    return invalid("unknown option '" + key + "'; did you mean '" + nearest->first + "'?");
-  }
-  if (plugin::is_list(option) && !std::holds_alternative<List*>(at->second))
-    return invalid(key + ": is a list; give a single value");
-  if (auto* const* file = std::get_if<NamedFile*>(&at->second)) {
-    if (!value.empty() && value[0] != '/') return invalid(key + ": '" + value + "' is not an absolute path");
-    (*file)->path = value;
-  } else if (auto* const* flag = std::get_if<bool*>(&at->second)) {
-    if (value != "true" && value != "false") return invalid(key + ": '" + value + "' is not true or false");
-    **flag = value == "true";
-  } else if (auto* const* list = std::get_if<List*>(&at->second)) {
-    **list = plugin::is_list(option) ? plugin::items_of(option) : split(value);
-  } else {
-    *std::get<std::string*>(at->second) = value;
-  }
+  if (key.ends_with("-file") && !value.empty() && value[0] != '/')
+    return invalid(key + ": '" + value + "' is not an absolute path");
+  if (table.lists.contains(key) && !plugin::is_list(option)) *table.lists.at(key) = split(value);
   return {};
 }
 
@@ -165,13 +156,12 @@ Status parse_ciphers(const List& suites, ProtocolOptions* out) {
 Status parse_options(plugin::View<plugin::Option> given, Options* out) {
   std::string min_version, max_version, years = "1";
   List suites;
-  Table table = {{"tls-min-version", &min_version},
-                 {"tls-max-version", &max_version},
-                 {"cipher-suites", &suites},
-                 {"user-from", &out->client.user_from},
-                 {"self-signed-cert-validity", &years},
-                 {"auto-tls-dir", &out->auto_tls_dir},
-                 {"peer-skip-client-san-verification", &out->peer.skip_address_check}};
+  Table table;
+  table.text("tls-min-version", &min_version).text("tls-max-version", &max_version);
+  table.text("self-signed-cert-validity", &years).text("auto-tls-dir", &out->auto_tls_dir);
+  table.boolean("peer-skip-client-san-verification", &out->peer.skip_address_check);
+  table.add_list("cipher-suites", &suites);
+  table.add_list("user-from", &out->client.user_from);
   out->peer.is_peer = true;
   add_endpoint(&out->client, &table);
   add_endpoint(&out->peer, &table);
