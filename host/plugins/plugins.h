@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "host/auth/backend.h"
-#include "libs/io/base/lasting.h"
 #include "libs/io/base/machine.h"
 #include "libs/settings/plugins_toml.h"
 

@@ -4,7 +4,6 @@
 #include <filesystem>
 
 #include "libs/io/address/host_names.h"
-#include "libs/io/base/lasting.h"
 #include "libs/io/base/machine.h"
 #include "libs/loader/config_services.h"
 #include "libs/loader/guarded_engine.h"

@@ -1,6 +1,5 @@
 #include "libs/offline/session.h"
 
-#include "libs/io/base/lasting.h"
 #include "libs/io/base/sha256.h"
 #include "libs/process/notify.h"
 
