@@ -20,7 +20,7 @@ class Table(unittest.TestCase):
         self.assertEqual(set(listed), {number for entry in patches.read_entries() for number in entry.numbers()})
 
     def test_the_product_names_no_mutant(self):
-        folders = ("client", "console/embed", "core", "docs", "host", "plugins", "raftlib", "tools", "x509")
+        folders = ("client", "console/embed", "core", "docs", "host", "libs", "plugins", "tools")
         files = [file for folder in folders for file in (patches.ROOT / folder).rglob("*")
                  if file.suffix in (".cc", ".h")]
         self.assertGreater(len(files), 500)

@@ -57,7 +57,7 @@ TEST_F(LevelDbViews, WhatIsDeletedBesideAViewStaysDeleted) {
   // Merges the two tables once, as an automatic compaction would.
   require_ok(subject.store()->compact(kMeta, {}, {}), "compact()");
   Answers answers;
-  EXPECT_TRUE(view->get(kRecords, bytes(key_at(7)), &answers).ok());
+  EXPECT_TRUE(view->get(kRecords, as_bytes(key_at(7)), &answers).ok());
   view.reset();
   expect_empty_after_compaction(subject);
 }

@@ -59,7 +59,7 @@ TEST(RocksDbBlobs, AMissingOrShortFileIsCorruption) {
   const Engine engine = engine_with_blobs();
   const Disk disk = disk_with_blobs(engine, 3);
   const std::string path = blob_files(disk).at(0);
-  disk.files->put(path, bytes(disk.files->get(path).substr(0, 200)));
+  disk.files->put(path, as_bytes(disk.files->get(path).substr(0, 200)));
   EXPECT_EQ(Subject(engine.target, disk).open().code(), Code::kCorruption);
   ASSERT_TRUE(disk.files->remove(path.c_str()).ok());
   EXPECT_EQ(Subject(engine.target, disk).open().code(), Code::kCorruption);

@@ -61,7 +61,7 @@ TEST_F(RocksDbLoad, TheFirstViewAfterASnapshotCostsNoRecord) {
   snapshot::ChunkWriter entries(snapshot::ChunkKind::kEntries, 1, 1, snapshot::kMinChunkBytes);
   for (const int64_t main : {2, 3, 4}) {
     const std::string key = key_at(main), value = server::salvage::with_checksum(key, "value");
-    snapshot::write_entry({kRecords, bytes(key), value.size(), 0, bytes(value)}, false, &entries);
+    snapshot::write_entry({kRecords, as_bytes(key), value.size(), 0, as_bytes(value)}, false, &entries);
   }
   snapshot::Loader loader(subject_.store());
   for (const plugin::Buffer& chunk :

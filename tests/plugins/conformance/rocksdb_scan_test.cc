@@ -66,7 +66,7 @@ TEST(RocksDbLookups, OnlyListsOfLargeValuesBypassTheBlockCache) {
     subject.must_close();
     subject.must_open();
     std::vector<plugin::ByteView> keys;
-    for (const Change& change : batch) keys.push_back(bytes(change.key));
+    for (const Change& change : batch) keys.push_back(as_bytes(change.key));
     const auto view = subject.view();
     const auto read_keys = [&] {
       Answers answers;

@@ -115,7 +115,7 @@ class Records {
       std::string begin;
       for (size_t i = 1; i <= 4; ++i) {
         const std::string end = i == 4 ? std::string() : keys[keys.size() * i / 4];
-        require_ok(store().compact(kRecords, bytes(begin), bytes(end)), "compact()");
+        require_ok(store().compact(kRecords, as_bytes(begin), as_bytes(end)), "compact()");
         begin = end;
       }
       require_ok(store().compact(kMeta, {}, {}), "compact()");
@@ -234,7 +234,7 @@ TEST_P(LsmSpace, WhatAViewKeptIsFreedAfterIt) {
   records.defragment();  // puts the tombstones into the same tables as the values
   records.sync_and_reclaim();
   Answers answers;
-  ASSERT_TRUE(view->get(kRecords, bytes(keys.front()), &answers).ok());
+  ASSERT_TRUE(view->get(kRecords, as_bytes(keys.front()), &answers).ok());
   view.reset();
   EXPECT_TRUE(records.shrinks_to(2 * records.live() + GetParam().slack / 4)) << records.disk_bytes();
   records.check_contents();

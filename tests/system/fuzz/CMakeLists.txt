@@ -8,7 +8,7 @@ set(libraries quorate_test_mvcc quorate_test_raft quorate_test_transport quorate
 # would be a great deal to instrument for it.
 set(shared target.cc ../../plugins/transport/raw_tcp.cc
   ../../../plugins/auth-oidc/claims.cc ../../../plugins/auth-oidc/options.cc ../../../plugins/auth-oidc/token.cc
-  ../../../host/loader/loader_elf.cc ../../../host/loader/loader_refusals.cc
+  ../../../libs/loader/loader_elf.cc ../../../libs/loader/loader_refusals.cc
   ../../../tools/ctl/archive/object.cc)
 list(TRANSFORM shared PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 

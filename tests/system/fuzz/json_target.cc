@@ -1,4 +1,5 @@
 // Any text as any message, in JSON.
+#include "api/messages.h"
 #include "system/fuzz/message_buffer.h"
 #include "system/fuzz/target.h"
 

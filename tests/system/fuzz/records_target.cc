@@ -17,7 +17,7 @@ using test::StoreRig;
 
 std::string with_checksum(std::string_view key, std::string value, uint8_t damage) {
   uint8_t sum[kChecksumSize];
-  store_checksum(record_checksum(bytes_of(key), bytes_of(value)) ^ damage, sum);
+  store_checksum(record_checksum(as_bytes(key), as_bytes(value)) ^ damage, sum);
   return value.append(reinterpret_cast<const char*>(sum), sizeof sum);
 }
 
@@ -67,10 +67,10 @@ Contents tally_all(const test::FaultDisk::Contents& contents) {
   for (const auto& [key, value] : contents[kRecordsKeyspace]) {
     Revision revision;
     bool tombstone = false;
-    if (parse_record_key(bytes_of(key), &revision, &tombstone)) out.records += tally_of(revision, tombstone);
+    if (parse_record_key(as_bytes(key), &revision, &tombstone)) out.records += tally_of(revision, tombstone);
   }
   for (const auto& [key, value] : contents[kMetaKeyspace])
-    out.meta += tally_of_meta(bytes_of(key), bytes_of(value));
+    out.meta += tally_of_meta(as_bytes(key), as_bytes(value));
   return out;
 }
 

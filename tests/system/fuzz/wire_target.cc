@@ -1,4 +1,5 @@
 // Any bytes as any message, in protobuf.
+#include "api/messages.h"
 #include "system/fuzz/message_buffer.h"
 #include "system/fuzz/target.h"
 
