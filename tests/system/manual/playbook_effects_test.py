@@ -287,35 +287,37 @@ class Warnings(Valid):
         self.assertEqual(code, 0, output)
         return output
 
-    def test_a_quota_that_falls_below_the_data(self):
-        self.stops("quota falls to 16777216 bytes.*18000000.*consent=warnings", CLEAN.replace("32GiB", "16MiB"))
-        self.passes(CLEAN.replace("32GiB", "1GiB"))
-
-    def test_a_request_limit_in_the_wrong_unit_whatever_the_log_shows(self):
-        text = CLEAN + "      ETCD_MAX_REQUEST_BYTES: 10\n      ETCD_LOG_LEVEL: error\n      ETCD_LOG_FORMAT: console\n"
-        self.stops("request limit is in bytes.*consent=downtime,warnings", text, "-e", "quorate_consent=downtime")
-        self.assertIn("request limit is in bytes", self.passes(text, "-e", "quorate_consent=warnings"))
-
-    def test_an_election_timeout_in_seconds(self):
-        self.stops("election timeout is in milliseconds",
-                   CLEAN + "      ETCD_ELECTION_TIMEOUT: 5\n      ETCD_HEARTBEAT_INTERVAL: 1\n")
-
-    def test_a_compaction_mode_that_does_not_suit_the_retention(self):
-        self.stops("history is not compacted", CLEAN + "      ETCD_AUTO_COMPACTION_MODE: revision\n")
-
-    def test_a_limit_of_0_for_everybody(self):
+    def test_each_new_warning_is_shown_and_needs_consent(self):
+        """The slips share their runs, which are slow. The log's settings hide no warning."""
         (self.folder / "limits.toml").write_text(NO_WRITES)
-        self.stops("limits.toml:3: .*0 allows nothing.*consent=warnings", CLEAN)
+        text = CLEAN + f"""  hosts:
+    n1: {{quorate_host_settings: {{{QUOTA}: 16MiB}}}}
+    n2: {{quorate_host_settings: {{ETCD_MAX_REQUEST_BYTES: 10, ETCD_LOG_LEVEL: error, ETCD_LOG_FORMAT: console}}}}
+    n3: {{quorate_host_settings: {{ETCD_ELECTION_TIMEOUT: 5, ETCD_HEARTBEAT_INTERVAL: 1,
+                                 ETCD_AUTO_COMPACTION_MODE: revision}}}}
+"""
+        refused = self.stops("consent=downtime,warnings", text, "-e", "quorate_consent=downtime")
+        allowed = self.passes(text, "-e", "quorate_consent=warnings")
+        for name, warning in (("n1", "quota falls to 16777216 bytes.*18000000"), ("n2", "request limit is in bytes"),
+                              ("n3", "election timeout is in milliseconds"), ("n3", "history is not compacted"),
+                              ("n1", "limits.toml:3: .*0 allows nothing")):
+            with self.subTest(warning):
+                self.assertRegex(refused, f"{name} would get new warnings.*{warning}")
+                self.assertRegex(allowed, warning)
 
-    def test_old_warnings_and_a_higher_quota_need_no_consent(self):
+    def test_old_warnings_and_a_quota_that_rises_or_stays_ample_need_no_consent(self):
         self.run_with(ETCD_MAX_REQUEST_BYTES="10", ETCD_QUOTA_BACKEND_BYTES="10MiB")
+        n3 = self.machines["n3"]
+        n3.block[QUOTA] = n3.effective[QUOTA] = n3.running_values[QUOTA] = "32GiB"
         for machine in self.machines.values():
             machine.public_texts["limits.toml"] = NO_WRITES
             machine.digests["limits.toml"] = machine.public_texts[".limits.toml.sha256"] = digest(NO_WRITES.encode())
         (self.folder / "limits.toml").write_text("# another line\n" + NO_WRITES)
         output = self.passes(CLEAN.replace("32GiB", "16MiB") + "      ETCD_MAX_REQUEST_BYTES: 10\n"
-                             "      https_proxy: http://proxy\n    quorate_plugins: '# ours'\n")
+                             "      https_proxy: http://proxy\n    quorate_plugins: '# ours'\n"
+                             f"  hosts:\n    n3: {{quorate_host_settings: {{{QUOTA}: 1GiB}}}}\n")
         self.assertIn("+# another line", output)
+        self.assertIn(f"{QUOTA}=1GiB (was 32GiB)", output)
 
 
 class WayBack(Valid):
@@ -332,7 +334,8 @@ class WayBack(Valid):
     def setUp(self):
         super().setUp()
         for path in (*self.home.glob("playbooks/**/*.yml"), *self.home.glob("playbooks/**/*.py")):
-            path.write_text(re.sub("(/etc(?=/default/|/systemd/)|(?=/run/))", str(self.home), path.read_text()))
+            path.write_text(re.sub("(/etc(?=/default/|/systemd/)|(?=/run/))", str(self.home), path.read_text())
+                            .replace("group: quorate\n", f"group: '{os.getgid()}'\n"))
         for machine in self.machines.values():
             machine.writable = [str(self.home)]
         status = (self.home / "bin/quoratectl").read_text().partition("\n")[2]
@@ -366,7 +369,11 @@ class WayBack(Valid):
         self.is_taken_back(f"QUORATE_AUDIT_LOG: {self.home}/audit.log", "does not serve.*read-only file system")
 
     def test_a_setting_that_stops_its_writes(self):
-        self.is_taken_back("ETCD_MAX_REQUEST_BYTES: 10", "took a write before.*too large")
+        plugins = self.home / "plugins.toml"
+        plugins.write_text("# before\n")
+        self.is_taken_back("ETCD_MAX_REQUEST_BYTES: 10\n    quorate_plugins: '# ours'",
+                           "took a write before.*too large")
+        self.assertEqual(plugins.read_text(), "# before\n")
 
     def test_a_member_that_took_no_write_before_keeps_the_change(self):
         (self.home / "running").write_text("ETCD_MAX_REQUEST_BYTES=10\n")

@@ -117,10 +117,10 @@ class Limits(Planned):
 
 
 class Shown(Runs):
-    def test_the_changed_lines_stay_text(self):
+    def test_the_changed_lines_and_their_warning_stay_text(self):
         (self.folder / "limits.toml").write_text('[[quota]]\nprefix = "/{{ 6 * 7 }}/"\nkeys = 1\n')
-        code, output = self.play(CLEAN)
-        self.assertEqual((code, output.count(r'+prefix = \"/{{ 6 * 7 }}/\"')), (0, 3), output)
+        output = self.stops(r'new warnings.*"/\{\{ 6 \* 7 \}\}/\\" is taken literally', CLEAN)
+        self.assertEqual(output.count(r'+prefix = \"/{{ 6 * 7 }}/\"'), 3, output)
 
 
 if __name__ == "__main__":

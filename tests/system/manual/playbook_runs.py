@@ -50,7 +50,8 @@ class Runs(Case):
         (self.home / "member").mkdir()
         for name in self.machines:
             machine = self.machines[name] = self.deployed(name, "ETCD_QUOTA_BACKEND_BYTES=32GiB\n")
-            machine.unit_values["ETCD_DATA_DIR"] = machine.running_values["ETCD_DATA_DIR"] = str(self.home / "data")
+            # One each, because a check briefly creates the directory, and the checks run at the same time.
+            machine.unit_values["ETCD_DATA_DIR"] = machine.running_values["ETCD_DATA_DIR"] = f"{self.home}/{name}.data"
             machine.plugins_file = str(self.home / "plugins.toml")
         status = json.dumps({"members": self.statuses["main"].members, "findings": []})
         (self.home / "bin").mkdir()

@@ -47,6 +47,9 @@ def _ask(settings: dict[str, Any], overrides: dict[str, str], plugins_file: str)
         environment["QUORATE_PLUGINS"] = plugins_file
     shown = {}
     with contextlib.ExitStack() as stack:
+        if "environment" not in settings:  # the server would try to create /default.etcd
+            environment["ETCD_DATA_DIR"] = stack.enter_context(tempfile.TemporaryDirectory(dir=_BASE["TMPDIR"]))
+            shown[environment["ETCD_DATA_DIR"]] = "data"
         for key, name, file in (("plugins", "QUORATE_PLUGINS", plugins_file),
                                 ("limits", "QUORATE_LIMITS_FILE", "limits.toml")):
             if settings.get(key):
