@@ -40,10 +40,8 @@
   ansible.builtin.include_tasks: fail.yml
   vars:
     quorate_cause: >-
-      {{ quorate_trouble }}
-      {%- if not quorate_steps.way_back %}
-      {%- elif quorate_put_back.rc | default(1) != 0 %} Its previous settings are in {{ quorate_kept }}, and could not
-      be put back: {{ quorate_put_back.stderr | default(quorate_put_back.msg) }}
-      {%- elif quorate_returned.is_serving | default(true) %} It was restarted with its previous settings.
-      {%- else %} It has its previous settings again, but does not serve with them either. {{ quorate_returned.cause }}
-      {%- endif %}
+      {{ quorate_trouble }}{% if not quorate_steps.way_back %}{% elif quorate_put_back.rc | default(1) != 0 %}
+      Its previous settings are in {{ quorate_kept }}, and could not be put back: {{ quorate_put_back.stderr
+      | default(quorate_put_back.msg) }}{% elif quorate_returned.is_serving | default(true) %}
+      It was restarted with its previous settings.{% else %}
+      It has its previous settings again, but does not serve with them either. {{ quorate_returned.cause }}{% endif %}
