@@ -1,4 +1,4 @@
-# docs/operate/kubernetes.md and kubernetes-recovery.md have the procedures.
+# docs/operate/kubernetes.md has the procedures.
 
 # imageRegistry, imagePullSecrets, storageClass and defaultStorageClass apply, as a parent chart sets them.
 global: {}

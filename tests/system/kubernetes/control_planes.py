@@ -1,4 +1,4 @@
-"""Two API servers share a cluster by the recipe in docs/operate/control-planes.md.
+"""Two API servers share a cluster by the recipe in docs/operate/tenants.md.
 
 usage: control_planes.py BIN_FOLDER WORK_FOLDER
 """
@@ -12,7 +12,8 @@ from pathlib import Path
 
 from local import BIN, WORK, ApiServer, free_ports, make_credentials, run_main, start, wait_until
 
-PAGE = dict(re.findall(r"```(\w+)\n(.*?)```", Path("docs/operate/control-planes.md").read_text(), re.S))
+SECTION = Path("docs/operate/tenants.md").read_text().split("## Kubernetes control planes")[1]
+PAGE = dict(re.findall(r"```(\w+)\n(.*?)```", SECTION, re.S))
 FILES = Path(WORK, "quorate-cluster")
 MAPS = "/api/v1/namespaces/default/configmaps"
 

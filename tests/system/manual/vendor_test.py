@@ -215,7 +215,8 @@ class Vendor(unittest.TestCase):
 
     def test_transports_without_grpc_get_a_warning(self):
         warning = "etcd's clients and quoratectl cannot connect"
-        toml = re.search(r"```toml\n(.*?)```", (ROOT / "plugins/transport-tcp/README.md").read_text(), re.S)[1]
+        page = (ROOT / "docs/operate/backends.md").read_text()
+        toml = re.search(r"### Framed TCP.*?```toml\n(.*?)```", page, re.S)[1]
         self.assertNotIn(warning, self.configure(toml))
         self.assertIn(warning, self.configure("[[transport]]\nplugin = 'transport-tcp'"))
         self.member.start()
