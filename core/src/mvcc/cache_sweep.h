@@ -32,7 +32,7 @@ class CacheSweep {
 
  private:
   // Work is counted in bytes copied.
-  static constexpr uint64_t kCreditPerRecord = 32u << 10, kCreditPerByte = 16;
+  static constexpr uint64_t kCreditPerRecord = 64u << 10, kCreditPerByte = 16;
 
   // Returns the number of entries that it has looked at, which is at most `entries`.
   uint64_t sweep(uint64_t entries);
