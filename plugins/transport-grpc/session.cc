@@ -43,8 +43,8 @@ plugin::Output& thread_output() {
 Options for_role(Options options, plugin::ListenerRole role) {
   constexpr uint32_t kPeerWindow = 16u << 20;
   if (role != plugin::ListenerRole::kPeer) return options;
-  options.stream_window = std::max<uint64_t>(options.stream_window, kPeerWindow / 2);
-  options.connection_window = std::max<uint64_t>(options.connection_window, kPeerWindow);
+  options.stream_window = std::max(options.stream_window, kPeerWindow / 2);
+  options.connection_window = std::max(options.connection_window, kPeerWindow);
   return options;
 }
 
