@@ -102,7 +102,7 @@ const po::options_description& description() {
 std::vector<po::option> read_as_go(std::vector<std::string>& words) {
   const std::string word = words[0];
   const size_t begin = word.find_first_not_of('-'), equals = word.find('=');
-  if (begin == 0 || word == "-" || word == "--") return {};
+  if (begin == 0 || word.size() < 2 || word == "--") return {};
   if (begin > 2 || begin == equals) refuse("bad flag syntax: " + word);
   const std::string name = word.substr(begin, equals - begin);
   const po::option_description* flag = description().find_nothrow(name, false);

@@ -69,7 +69,7 @@ const std::vector<Flag> kGlobalFlags = {
     {"hex", kBool, "", "Print keys, values and IDs in hexadecimal"},
     {"command-timeout", kDuration, "5s", "Time limit of a request, including retries"},
     {"dial-timeout", kDuration, "2s", "Time limit of one attempt to connect"},
-    {"keepalive-time", kDuration, "2s", "Interval of pings on a silent connection; less than 10s counts as 10s"},
+    {"keepalive-time", kDuration, "2s", "Interval of pings on a silent connection; gRPC raises it to 10s"},
     {"keepalive-timeout", kDuration, "6s", "Time to wait for the reply to a ping"},
     {"max-request-bytes", kInt, "", "Largest request to send (default 2 MiB)"},
     {"max-recv-bytes", kInt, "", "Largest response to accept (default 2 GiB)"},

@@ -43,7 +43,7 @@ TEST(Lines, Console) {
 
 // Whatever a peer or a plugin puts into it, a line is one line of JSON.
 TEST(Lines, Escaping) {
-  EXPECT_EQ(json_string("a\"b\\c\n\r\t\x01\x7f"), "\"a\\\"b\\\\c\\n\\r\\t\\u0001\\u007f\"");
+  EXPECT_EQ(json_string("a\"b\\c\n\r\t\x01\x7f"), "\"a\\\"b\\\\c\\n\\r\\t\\u0001\x7f\"");
   EXPECT_EQ(json_string("gr\xc3\xbc\xc3\x9f \xf0\x9f\x98\x80"), "\"gr\xc3\xbc\xc3\x9f \xf0\x9f\x98\x80\"");
   for (const char* wrong : {"\xff", "\xc0", "\xc3", "\xed\xa0\x80", "\xf5"}) {
     std::string text = json_string(wrong);

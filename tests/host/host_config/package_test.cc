@@ -64,7 +64,13 @@ TEST(Package, TheTarballRunsAnywhereAndTheDebHasItsParts) {
   expect_parts(output_of("zcat deb/usr/share/man/man1/quoratectl.1.gz"), {"quoratectl lease grant SECONDS"});
   expect_parts(output_of("cat deb/usr/share/bash-completion/completions/quoratectl"), {"complete -F"});
   expect_parts(output_of("LD_DEBUG=libs 'a b/quoratectl' version 2>&1 | grep -E 'calling init|^quoratectl'"),
-               {"/lib/quorate/deps/libgrpc++", "quoratectl version: "});
+               {"/lib/quorate/deps/libssl", "quoratectl version: "});
+  // The libraries that are loaded at their first use.
+  EXPECT_EQ(output_of("LD_DEBUG=libs 'a b/quoratectl' version 2>&1").find("libcurl"), std::string::npos);
+  expect_parts(output_of("ETCDCTL_API=2 LD_DEBUG=libs 'a b/quoratectl' --endpoints unix://absent:1 ls 2>&1 | "
+                         "grep 'calling init'; ls 'a b/lib/quorate/deps'"),
+               {"/lib/quorate/deps/libcurl", "libmicrohttpd.so.12"});
+  expect_parts(output_of("dpkg-deb --field quorate_*.deb Depends"), {"libcurl4", "libmicrohttpd12"});
 }
 
 TEST(Package, TheProgramAndItsPluginsAreHardened) {
