@@ -177,7 +177,7 @@ TEST_F(Growth, CurrentRecordsStayCachedWithoutBeingRead) {
        {std::tuple(20'000, 256, 1), std::tuple(20'000, 256, 7919), std::tuple(1500, 4096, 7919)}) {
     rig_.drop();
     rig_.engine.reset();
-    rig_.options.min_cache_bytes = 4 << 20;
+    rig_.options.min_cache_bytes = 512 << 10;  // as in a server, the aging eighth has many slabs
     rig_.options.cache_bytes = 64 << 20;
     ASSERT_TRUE(rig_.open().ok());
     const std::string value(size, 'v');
