@@ -4,11 +4,11 @@
 
 #include <algorithm>
 #include <cstring>
-#include <numeric>
 #include <utility>
 
 #include "libs/command_line/command_line.h"
 #include "libs/settings/flags_values.h"
+#include "quorate/plugin/options.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/help.h"
 #include "tools/ctl/terminal.h"
@@ -23,22 +23,6 @@ using command_line::Token;
 constexpr Flag kHelpFlag{"help", FlagType::kBool, "", "", 'h'};
 constexpr Flag kVersionFlag{"version"};  // in place of a command
 constexpr Flag kShortVersionFlag{"version", FlagType::kBool, "", "", 'v'};
-
-// The edits that turn one text into the other. Swapping two neighbours is one edit.
-size_t edit_distance(std::string_view a, std::string_view b) {
-  std::vector<size_t> before, previous, row(b.size() + 1);
-  std::iota(row.begin(), row.end(), 0);
-  for (size_t i = 1; i <= a.size(); ++i) {
-    before = std::exchange(previous, row);
-    row[0] = i;
-    for (size_t j = 1; j <= b.size(); ++j) {
-      row[j] = std::min({previous[j] + 1, row[j - 1] + 1, previous[j - 1] + (a[i - 1] == b[j - 1] ? 0 : 1)});
-      if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
-        row[j] = std::min(row[j], before[j - 2] + 1);
-    }
-  }
-  return row.back();
-}
 
 std::string_view group_of(const Command& command) {
   const size_t blank = command.name.rfind(' ');
@@ -334,7 +318,7 @@ std::string suggestion(std::string_view word, const std::vector<std::string>& ca
   std::vector<std::string> nearest;
   for (const std::string& candidate : candidates) {
     const std::string name = upper_case(candidate);
-    size_t distance = edit_distance(typed, name);
+    size_t distance = plugin::OptionTable::distance(typed, name);
     if (letters > 0 && name.starts_with(typed))
       distance = 0;
     else if (name.size() > 2 && typed.starts_with(name))

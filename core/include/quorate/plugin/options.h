@@ -135,18 +135,19 @@ class OptionTable {
     return list;
   }
 
-  // Edits between two words (Levenshtein).
+  // The edits that turn one word into the other. Swapping two neighbours is one edit.
   static size_t distance(std::string_view a, std::string_view b) {
     if (a.size() > 128) return a.size();
-    std::vector<size_t> row(b.size() + 1);
-    for (size_t j = 0; j <= b.size(); ++j) row[j] = j;
+    std::vector<size_t> before, previous, row;
+    for (size_t j = 0; j <= b.size(); ++j) row.push_back(j);
     for (size_t i = 1; i <= a.size(); ++i) {
-      size_t diagonal = row[0];
+      before = std::exchange(previous, row);
       row[0] = i;
       for (size_t j = 1; j <= b.size(); ++j) {
-        size_t above = row[j];
-        row[j] = std::min({above + 1, row[j - 1] + 1, diagonal + (a[i - 1] == b[j - 1] ? 0 : 1)});
-        diagonal = above;
+        row[j] =
+            std::min({previous[j] + 1, row[j - 1] + 1, previous[j - 1] + (a[i - 1] == b[j - 1] ? 0 : 1)});
+        if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
+          row[j] = std::min(row[j], before[j - 2] + 1);
       }
     }
     return row[b.size()];
