@@ -1,7 +1,6 @@
 #include "libs/settings/flags_values.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "base/numbers.h"
 #include "libs/command_line/command_line.h"

@@ -382,8 +382,8 @@ TEST(Status, ShowsTheCertificateThatExpiresFirst) {
   ASSERT_TRUE(server.start()) << server.log();
   json output = await_status(url, "certificate",
                              "--cacert=" + trusted + " --cert=" + client + ".crt --key=" + client + ".key");
-  EXPECT_GE(column(output, "certificateExpiry"), status::format_time(earliest));
-  EXPECT_LT(column(output, "certificateExpiry"), status::format_time(earliest + 3600));
+  EXPECT_GE(column(output, "certificateExpiry"), utc_time(earliest));
+  EXPECT_LT(column(output, "certificateExpiry"), utc_time(earliest + 3600));
   EXPECT_EQ(column(output, "engine"), "memory");
 }
 

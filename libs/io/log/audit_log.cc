@@ -10,6 +10,7 @@
 #include <cstring>
 #include <thread>
 
+#include "base/time_text.h"
 #include "libs/io/log/log_file.h"
 
 namespace quorate::host {
@@ -22,7 +23,7 @@ constexpr mode_t kFileMode = 0600;  // the records show who used which keys
 
 std::string line_of(std::string_view record) {
   const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
-  std::string line = "{\"ts\":\"" + timestamp(static_cast<uint64_t>(now.count())) + "\"";
+  std::string line = "{\"ts\":\"" + utc_time_of_ns(now.count(), 6) + "\"";
   if (record.size() > 2) line.append(",").append(record.substr(1, record.size() - 2));
   return line.append("}\n");
 }

@@ -11,9 +11,6 @@
 
 namespace quorate::host {
 
-// As etcd: 2006-01-02T15:04:05.000000Z0700, in UTC.
-std::string timestamp(uint64_t unix_ns);
-
 // A descriptor that lines are written to, by one thread. Owns it.
 class LogTarget {
  public:

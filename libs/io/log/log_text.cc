@@ -1,6 +1,5 @@
 // How a line looks, and the words of the log's flags.
 #include <algorithm>
-#include <cstdio>
 
 #include "base/time_text.h"
 #include "libs/io/log/log_file.h"
@@ -86,8 +85,6 @@ std::string json_fields(const std::vector<std::pair<std::string, std::string>>& 
   return out + "}";
 }
 
-std::string timestamp(uint64_t unix_ns) { return utc_time_of_ns(unix_ns, 6); }
-
 std::string format_line(LogFormat format, LogLevel level, uint64_t unix_ns, std::string_view caller,
                         std::string_view message, std::string_view fields_json) {
   std::string members = members_of(fields_json);
@@ -96,13 +93,14 @@ std::string format_line(LogFormat format, LogLevel level, uint64_t unix_ns, std:
     return label + one_line(message) + plain_fields(members);
   }
   if (format == LogFormat::kConsole) {
-    std::string line =
-        timestamp(unix_ns) + "\t" + level_name(level) + "\t" + one_line(caller) + "\t" + one_line(message);
+    std::string line = utc_time_of_ns(unix_ns, 6) + "\t" + level_name(level) + "\t" + one_line(caller) +
+                       "\t" + one_line(message);
     if (!members.empty()) line += "\t{" + members + "}";
     return line;
   }
-  std::string line = std::string("{\"level\":\"") + level_name(level) + "\",\"ts\":\"" + timestamp(unix_ns) +
-                     "\",\"caller\":" + json_string(caller) + ",\"msg\":" + json_string(message);
+  std::string line = std::string("{\"level\":\"") + level_name(level) + "\",\"ts\":\"" +
+                     utc_time_of_ns(unix_ns, 6) + "\",\"caller\":" + json_string(caller) +
+                     ",\"msg\":" + json_string(message);
   if (!members.empty()) line += "," + members;
   return line + "}";
 }

@@ -88,7 +88,7 @@ class Activity {
     }
     const std::optional<double> value = find((end_.by_metric.empty() ? start_ : end_).by_metric, metric);
     if (!value || *value < 0 || *value >= 0x1p63) return "-";
-    if (line.form == Form::kTime) return status::format_time(static_cast<int64_t>(*value));
+    if (line.form == Form::kTime) return utc_time(static_cast<int64_t>(*value));
     return line.form == Form::kBytes ? format_bytes(static_cast<uint64_t>(*value)) : format_fixed(*value, 0);
   }
 

@@ -25,7 +25,7 @@ std::chrono::nanoseconds duration_of(const Arguments& arguments, const std::stri
 }
 
 std::string default_name() {
-  std::string time = status::format_time(std::time(nullptr));
+  std::string time = utc_time(std::time(nullptr));
   std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
   return "quorate-support-" + time + ".zip";
 }

@@ -34,8 +34,8 @@ std::string describe_load(quoratepb::LoadResponse load) {
 }
 
 std::string summary_of(const Facts& facts) {
-  return "Quorate support bundle of " + status::format_time(facts.start_unix_s) + "\n" + version_text("3.7") +
-         "\n" + describe_privacy(facts) +
+  return "Quorate support bundle of " + utc_time(facts.start_unix_s) + "\n" + version_text("3.7") + "\n" +
+         describe_privacy(facts) +
          section("Status", facts.cluster ? status::to_text(*facts.cluster, facts.findings) : "") +
          section("Not collected", describe_missing(facts)) +
          section("Metrics, with rates and means over an interval of " + format_duration(facts.interval),

@@ -4,7 +4,6 @@
 #include <ctime>
 #include <tuple>
 
-#include "base/time_text.h"
 #include "tools/ctl/text.h"
 
 namespace quorate::ctl::status {
@@ -167,10 +166,8 @@ std::string label_of(const Member& member) {
                                                                : go_quote(member.name);
 }
 
-std::string format_time(int64_t unix_s) { return utc_time(unix_s); }
-
 std::string format_date(int64_t unix_s) {
-  const std::string time = format_time(unix_s);
+  const std::string time = utc_time(unix_s);
   return time.substr(0, time.find('T'));
 }
 

@@ -10,6 +10,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/time_text.h"
+
 namespace quorate::ctl::status {
 
 struct Alarm {
@@ -157,6 +159,5 @@ std::string printable(std::string_view text);
 std::string label_of(const Member& member);
 // "2027-01-31" and "2027-01-31T12:00:00Z".
 std::string format_date(int64_t unix_s);
-std::string format_time(int64_t unix_s);
 
 }  // namespace quorate::ctl::status

@@ -136,7 +136,7 @@ Json member_json(const Cluster& cluster, const Member& member) {
           {"usedBytes", number(report.used)},
           {"quotaBytes", report.quota == 0 ? Json() : Json(report.quota)},
           {"alarms", alarm_types(cluster, member)},
-          {"certificateExpiry", text_or_null(expiry ? format_time(expiry->unix_s) : "")}};
+          {"certificateExpiry", text_or_null(expiry ? utc_time(expiry->unix_s) : "")}};
 }
 
 Json finding_json(const Finding& finding) {

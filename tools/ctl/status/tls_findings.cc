@@ -12,7 +12,7 @@ namespace {
 using Findings = std::vector<Finding>;
 
 std::string describe_expiry(int64_t end, int64_t now) {
-  return (end <= now ? "expired at " : "expires at ") + format_time(end);
+  return (end <= now ? "expired at " : "expires at ") + utc_time(end);
 }
 
 void check_expiry(const Member& member, int64_t now, Findings* out) {
