@@ -85,8 +85,7 @@ Status add_role(const std::string& role, const std::vector<std::string>& lists, 
   return {};
 }
 
-// An empty name counts as absent. Active Directory also takes user@domain for bind-dn, so that is not
-// checked.
+// Active Directory also takes user@domain for bind-dn, so that is not checked.
 Status check_names(const Options& options) {
   using Named = std::pair<const char*, std::string>;
   for (const auto& [name, dn] : {Named("user-dn", options.user_dn), Named("user-base", options.user_base)})
@@ -127,6 +126,10 @@ Status parse_options(plugin::View<plugin::Option> given, plugin::HostServices* h
   table.text("group-filter", &out->group_filter).integer("cache-seconds", &out->cache_seconds, 0, 3600);
   if (Status s = table.integer("timeout-ms", &out->timeout_ms, 10, kMaxTimeoutMs).apply(given, host); !s.ok())
     return s;
+  // An unset variable in a template must not turn a filter or a certificate check off.
+  for (const plugin::Option& option : given)
+    if (option.value.size == 0)
+      return wrong(std::string(name_of(option)), "", "is empty; give it a value, or remove it");
   if (std::ranges::count(given, "recheck-streams", plugin::name_of) != 0)
     out->rechecks_streams = rechecks_streams;
   for (std::string* path : {&out->ca_file, &out->cert_file, &out->key_file, &out->bind_password_file})

@@ -490,6 +490,11 @@ TEST_F(Ldap, AWrongOptionEndsTheStart) {
        "belong to the certificate"},
       {{{"timeout-ms", "5000"}}, "is not between 10 and 4500"}};
   for (const auto& [changes, error] : kCases) EXPECT_PRED2(has, try_to_use(by_search(slapd, changes)), error);
+  for (const char* name : {"user-filter", "group-filter", "ca-file"}) {
+    Settings settings = by_dn(slapd);
+    settings[name] = "";
+    EXPECT_PRED2(has, try_to_use(settings), "is empty; give it a value");
+  }
 }
 
 TEST(LdapCheck, PassesQuoratePluginCheck) {
