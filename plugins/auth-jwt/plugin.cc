@@ -42,6 +42,9 @@ Status parse_options(plugin::View<plugin::Option> given, Options* out) {
       .text("pub-key", &out->public_key)
       .text("ttl", &ttl);
   if (Status s = table.apply(given); !s.ok()) return s;
+  for (std::string* value : {&method, &ttl, &out->private_key, &out->public_key})
+    if (value->size() >= 2 && value->front() == '"' && value->back() == '"')
+      *value = value->substr(1, value->size() - 2);
   out->method = find_method(method);
   if (out->method == nullptr && !method.empty())
     return invalid("option sign-method: '" + method + "' is not one of " + method_names());

@@ -13,8 +13,12 @@ namespace quorate::common {
 inline plugin::Status read_file(plugin::Files& files, const std::string& path, uint64_t max_mib,
                                 std::string* out) {
   plugin::Ref<plugin::File> file;
+  plugin::FileStat stat;
+  out->clear();
+  plugin::Status status = files.stat(path.c_str(), &stat);
+  if (!status.ok() || (stat.size == 0 && stat.is_directory == 0)) return status;  // opening a FIFO would hang
   uint64_t size = 0;
-  plugin::Status status = files.open(path.c_str(), plugin::kOpenRead, file.out());
+  status = files.open(path.c_str(), plugin::kOpenRead, file.out());
   if (status.ok()) status = file->size(&size);
   if (!status.ok()) return status;
   if (size > max_mib << 20)

@@ -450,6 +450,9 @@ TEST_F(Jwt, WrongOptionsEndTheStart) {
   expect({{"sign-method", "ES256"}}, "priv-key is missing");
   expect({{"sign-method", "HS256"}, {"pub-key", a + ".pub"}}, "needs the option priv-key");
   expect({{"sign-method", "HS256"}, {"priv-key", dir_ / "empty"}}, "is empty");
+  expect({{"sign-method", "\"HS256\""}, {"priv-key", '"' + dir_ / "empty" + '"'}}, "is empty");
+  ASSERT_EQ(mkfifo((dir_ / "pipe").c_str(), 0600), 0);
+  expect({{"sign-method", "HS256"}, {"priv-key", dir_ / "pipe"}}, "is empty");
   expect({{"sign-method", "HS256"}, {"priv-key", dir_ / "absent"}}, "No such file");
   expect({{"sign-method", "ES256"}, {"priv-key", a + ".pub"}}, "holds no unencrypted private key");
   expect({{"sign-method", "ES384"}, {"priv-key", a + ".key"}},
