@@ -1,5 +1,5 @@
 // conda-forge's jemalloc replaces free() but not aligned_alloc(), so freeing what the C library's version has
-// returned would crash. Programs that link such a jemalloc get this definition (host/CMakeLists.txt).
+// returned would crash. Programs that link such a jemalloc get this definition (libs/CMakeLists.txt).
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <boost/program_options/options_description.hpp>
 #include <boost/program_options/parsers.hpp>
+#include <utility>
 
 namespace quorate::host {
 namespace {
@@ -98,11 +99,13 @@ const po::options_description& description() {
   return *all;
 }
 
-// Where Go differs from Boost: a value may be empty or look like a flag, and a switch takes no next word.
+// Where Go differs from Boost: a value may be empty or look like a flag, a switch takes no next word, and
+// the first word that is no flag ends the flags.
 std::vector<po::option> read_as_go(std::vector<std::string>& words) {
   const std::string word = words[0];
   const size_t begin = word.find_first_not_of('-'), equals = word.find('=');
-  if (begin == 0 || word.size() < 2 || word == "--") return {};
+  if (word == "--") return {};
+  if (begin == 0 || word.size() < 2) return {po::option("", {std::exchange(words, {})[0]})};
   if (begin > 2 || begin == equals) refuse("bad flag syntax: " + word);
   const std::string name = word.substr(begin, equals - begin);
   const po::option_description* flag = description().find_nothrow(name, false);

@@ -105,7 +105,7 @@ bool needs_lookup(const std::string& address) {
 
 std::string canonical_ip(const std::string& text) {
   boost::system::error_code error;
-  const ip::address address = ip::make_address(text.substr(0, text.find('%')), error);
+  const ip::address address = ip::make_address(text.substr(0, text.find('%', text.find(':'))), error);
   return error ? "" : address.to_string();
 }
 

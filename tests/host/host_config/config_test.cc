@@ -190,6 +190,10 @@ TEST(Rules, AreEnforced) {
       {{"--listen-peer-urls=http://example.org:1"},
        "--listen-peer-urls: expected IP in URL for binding (http://example.org:1); use an IP address of this "
        "machine, or 0.0.0.0 for all"},
+      {{"--listen-peer-urls=http://127.0.0.1%25x:1"},
+       "--listen-peer-urls: expected IP in URL for binding (http://127.0.0.1%25x:1); use an IP address of "
+       "this "
+       "machine, or 0.0.0.0 for all"},
       {{"--listen-peer-urls=http://:1"},
        "--listen-peer-urls: expected IP in URL for binding (http://:1); use an IP address of this machine, "
        "or 0.0.0.0 for all"},

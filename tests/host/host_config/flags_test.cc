@@ -134,6 +134,11 @@ INSTANTIATE_TEST_SUITE_P(
                  1,
                  "\"x\" is not a valid flag; flags begin with --, and lists have no spaces; see quorate "
                  "--help"},
+        LineCase{{"get", "a", "--prefix"},
+                 "",
+                 "",
+                 1,
+                 "\"get\" is not a valid flag; quorate is the server; use a client, as in `etcdctl get ...`"},
         LineCase{{"-"},
                  "",
                  "",
