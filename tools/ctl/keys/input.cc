@@ -39,7 +39,7 @@ std::string read_bytes(const std::string& path) {
 }
 
 // `bytes` begin with a byte order mark.
-std::string from_utf16(std::string_view bytes) try {
+std::string from_utf16(std::string_view bytes, const std::string& path) try {
   std::u16string units(bytes.size() / 2, 0);
   std::memcpy(units.data(), bytes.data(), 2 * units.size());
   if (units[0] != 0xfeff)
@@ -47,7 +47,8 @@ std::string from_utf16(std::string_view bytes) try {
   if (bytes.size() % 2 != 0) throw boost::locale::conv::conversion_error();
   return boost::locale::conv::utf_to_utf<char>(units, boost::locale::conv::stop);
 } catch (const boost::locale::conv::conversion_error&) {
-  throw InputError({}, "the file's UTF-16 is cut off or damaged; copy it again, or save it as UTF-8");
+  throw Failure(kInvalidInput, "cannot read " + go_quote(path) +
+                                   ": its UTF-16 is cut off or damaged; copy it again, or save it as UTF-8");
 }
 
 }  // namespace
@@ -73,7 +74,7 @@ InputError::InputError(Place place, const std::string& problem)
 
 std::string read_input(const std::string& path) {
   std::string text = read_bytes(path);
-  if (text.starts_with("\xfe\xff") || text.starts_with("\xff\xfe")) text = from_utf16(text);
+  if (text.starts_with("\xfe\xff") || text.starts_with("\xff\xfe")) text = from_utf16(text, path);
   size_t size = 0;
   for (size_t at = text.starts_with("\xef\xbb\xbf") ? 3 : 0; at < text.size(); ++at) {
     if (text[at] != '\r' || text[at + 1] != '\n') text[size++] = text[at] == '\r' ? '\n' : text[at];
