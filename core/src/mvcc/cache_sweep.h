@@ -24,7 +24,7 @@ class CacheSweep {
   CacheSweep(KeyIndex& index, RecordCache& cache) : index_(index), cache_(cache) {}
 
   // The smallest budget with which the cache is swept. With less room, each write would cause many copies.
-  uint64_t needed_bytes() const { return index_.live_record_bytes() + index_.live_record_bytes() / 2; }
+  uint64_t needed_bytes() const { return index_.live_record_bytes() * 3 / 2 + cache_.unusable_bytes(); }
   // Call it for each record that a write adds.
   void on_written(uint64_t record_bytes) { credit_ += kCreditPerRecord + kCreditPerByte * record_bytes; }
   // Does the work that is due. It ends views of the cache, as RecordCache::add() does.

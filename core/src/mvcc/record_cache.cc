@@ -59,6 +59,11 @@ bool RecordCache::open_slab(SlabRef* open, uint64_t record_size) {
   if (*open != nullptr && (*open)->used + record_size <= (*open)->size) return true;
   uint64_t size = std::max(slab_size_, round_to_page(record_size));
   if (size > std::max(budget_ / 2, slab_size_) || size > budget_ || size > kOffsetMask) return false;
+  if (const SlabRef closed = std::exchange(*open, nullptr); closed != nullptr && closed->number >= first_) {
+    closed->unusable = closed->size - closed->used;
+    unusable_ += closed->unusable;
+    added_bytes_ += closed->unusable;
+  }
   evict_for(size);
   if (size == slab_size_ && !spares_.empty()) {
     *open = std::move(spares_.back());
@@ -81,6 +86,7 @@ void RecordCache::push(const SlabRef& slab) {
   slab->number = first_ + slabs_.size();
   slabs_.push_back(slab);
   mapped_ += slab->size;
+  unusable_ += slab->unusable;
   evict_for(0);
   extend_aging();
 }
@@ -109,7 +115,7 @@ RecordCache::Moved RecordCache::take_over(RecordCache& other) {
   if (kept < last.size && munmap(last.memory + kept, last.size - kept) == 0) last.size = kept;
   moved.by_ = first_ + slabs_.size() - other.first_;
   other.first_ += other.slabs_.size();
-  other.mapped_ = other.aging_mapped_ = 0;
+  other.mapped_ = other.aging_mapped_ = other.unusable_ = 0;
   other.adding_ = other.writing_ = nullptr;
   for (const SlabRef& slab : std::exchange(other.slabs_, {})) push(slab);
   return moved;
@@ -144,6 +150,7 @@ void RecordCache::evict_oldest() { unmap(std::exchange(slabs_.front(), nullptr))
 void RecordCache::unmap(SlabRef slab) {
   for (; !slabs_.empty() && slabs_.front() == nullptr; ++first_) slabs_.pop_front();
   mapped_ -= slab->size;
+  unusable_ -= std::exchange(slab->unusable, 0);
   if (slab->number < aging_end_) aging_mapped_ -= slab->size;
   QUORATE_ASSERT(aging_mapped_ <= mapped_, "aging slabs are a part of the cache");
   if (slab == adding_) adding_ = nullptr;

@@ -70,8 +70,12 @@ class RecordCache {
   CacheRef renew(CacheRef ref, plugin::ByteView record);
   // Says whether a CacheSweep renews the current records.
   void set_swept(bool is_swept) { is_swept_ = is_swept; }
-  // Counts the bytes of all records that have come.
+  // Counts the bytes of all records that have come, and the room that they have left unusable.
   uint64_t added_bytes() const { return added_bytes_; }
+  // The ends of slabs that were too short for the next record. Large values can leave half of the cache so.
+  uint64_t unusable_bytes() const { return unusable_; }
+  // A read of more than this must evict nothing. A swept cache has room for all current records.
+  uint64_t max_read_bytes() const { return budget_ / (is_swept_ ? 4 : 8); }
   // Whether the next part of a long range is to be added. A full cache takes one in eight: a scan of more
   // than it holds would replace everything and gain nothing, whereas a range that is read often gets in over
   // time. The choice is not periodic, because repeated ranges are.
@@ -113,6 +117,7 @@ class RecordCache {
     uint64_t size;
     uint64_t used = 0;
     uint64_t discarded = 0;  // bytes of `used`
+    uint64_t unusable = 0;   // the bytes after `used`, once another slab has replaced this one
     uint64_t number = 0;
   };
   using SlabRef = std::shared_ptr<Slab>;
@@ -139,6 +144,7 @@ class RecordCache {
   uint64_t aging_end_ = 0;       // the number of the first slab that is not aging
   uint64_t aging_mapped_ = 0;    // the size of the slabs before it
   uint64_t added_bytes_ = 0;
+  uint64_t unusable_ = 0;
   bool is_swept_ = false;
   uint32_t pins_ = 0;
   uint32_t scanned_parts_ = 0;

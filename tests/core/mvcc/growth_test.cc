@@ -184,7 +184,7 @@ TEST_F(Growth, CurrentRecordsStayCachedWithoutBeingRead) {
     for (int i = 0; i < keys; ++i) put(i * stride % keys, i * stride % keys + 1, 1, value);
     for (int i = 0; i < 4 * keys; ++i) put(i % 50, i % 50 + 1, 1, value);
     mvcc::StoreParts& parts = rig_.store->parts();
-    EXPECT_LE(parts.cache.bytes(), parts.index.live_record_bytes() * 3 / 2);
+    EXPECT_LE(parts.cache.bytes(), parts.index.live_record_bytes() * 7 / 4);
     int lost = 0;
     for (int i = 0; i < keys; ++i) {
       const mvcc::KeyVersion version = *rig_.store->get(key(i));
@@ -199,6 +199,16 @@ TEST_F(Growth, CurrentRecordsStayCachedWithoutBeingRead) {
     const mvcc::KeyEntry& last = *parts.index.find(key((4 * keys - 1) % 50));
     EXPECT_NE(parts.cache.find(last.nth(last.versions() - 2).ref), nullptr);
   }
+}
+
+TEST_F(Growth, TheCacheGrowsForValuesThatFillHalfASlab) {
+  rig_.options.min_cache_bytes = 1 << 20;  // slabs of 64 KiB
+  rig_.options.cache_bytes = 64 << 20;
+  ASSERT_TRUE(rig_.open().ok());
+  for (int i = 0; i < 300; ++i) put(i, i + 1, 1, std::string(34'000, 'v'));
+  for (int i = 0; i < 30'000; ++i) put(300, 301, 1, std::string(1000, 'v'));
+  for (int i = 0; i < 300; ++i)
+    EXPECT_NE(rig_.store->parts().cache.find(rig_.store->get(key(i))->ref), nullptr) << i;
 }
 
 // If the live data does not fit, copies of cold keys would displace the keys that are read.

@@ -115,6 +115,19 @@ TEST_F(StoreWorkers, AFullCacheAdmitsARangeAtItsSecondReading) {
   }
 }
 
+TEST_F(StoreWorkers, ARepeatedListOfAFifthOfTheCacheDisplacesHistory) {
+  rig_.options.index_records = true;
+  open(4 << 20);
+  fill("a", 200);
+  rig_.drop();
+  open(4 << 20);
+  for (int i = 0; i < 1200; ++i) fill("x", 1);
+  for (const uint64_t misses : {200, 400, 400}) {
+    start_part();
+    EXPECT_EQ(rig_.options.metrics->cache_misses, misses);
+  }
+}
+
 TEST_F(StoreWorkers, ALongListFillsAnEmptyCache) {
   rig_.options.index_records = true;  // so that a start leaves the cache empty
   open(1 << 20);

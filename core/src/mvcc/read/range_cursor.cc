@@ -13,7 +13,6 @@ namespace quorate::mvcc {
 namespace {
 
 constexpr uint64_t kCountSlice = 2000;  // leaves of one turn
-constexpr uint64_t kCacheShare = 8;     // a range above this share of the cache evicts nothing
 
 constexpr uint64_t kLongRangeBytes = 256u << 10;
 constexpr uint64_t kEncodedPartBytes = 32u << 10;  // a smaller part comes as records
@@ -211,7 +210,7 @@ bool Cursor::gather(const FoundKey& found) {
 // What is read in passing must not push out what is read often.
 bool Cursor::may_evict() {
   const uint64_t budget = store_.cache.budget();
-  if (std::max(totals_.bytes, read_bytes_) > budget / kCacheShare) return false;
+  if (std::max(totals_.bytes, read_bytes_) > store_.cache.max_read_bytes()) return false;
   if (totals_.bytes <= kLongRangeBytes) return true;
   if (!is_repeated_) is_repeated_ = store_.recent_ranges().repeats(begin_, end_, totals_.bytes, budget / 4);
   return *is_repeated_ || store_.cache.admits_scanned();

@@ -6,7 +6,6 @@
 namespace quorate::mvcc {
 namespace {
 constexpr size_t kChunk = 64u << 10;
-constexpr uint64_t kCacheShare = 8;  // a read of more than this part of the cache does not fill it
 }  // namespace
 
 uint8_t* ReadOp::allocate(size_t size) {
@@ -77,7 +76,7 @@ void ReadOp::fetch_missing() {
 void ReadOp::arrived(std::vector<ColdReader::Answer> answers) {
   uint64_t bytes = 0;
   for (const ColdReader::Answer& answer : answers) bytes += answer.record.size();
-  bool remember = bytes <= store_.cache.budget() / kCacheShare;
+  bool remember = bytes <= store_.cache.max_read_bytes();
   for (size_t i = 0; i < answers.size(); ++i) {
     FoundKey& item = items_[missing_[i]];
     const plugin::Status& status = answers[i].status;
