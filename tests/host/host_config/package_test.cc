@@ -70,7 +70,7 @@ TEST(Package, TheTarballRunsAnywhereAndTheDebHasItsParts) {
   expect_parts(output_of("ETCDCTL_API=2 LD_DEBUG=libs 'a b/quoratectl' --endpoints unix://absent:1 ls 2>&1 | "
                          "grep 'calling init'; ls 'a b/lib/quorate/deps'"),
                {"/lib/quorate/deps/libcurl", "libmicrohttpd.so.12"});
-  expect_parts(output_of("dpkg-deb --field quorate_*.deb Depends"), {"libcurl4", "libmicrohttpd12"});
+  expect_parts(output_of("dpkg-deb --field quorate_*.deb Depends"), {"libcurl4", "libmicrohttpd12 (>= "});
 }
 
 TEST(Package, TheProgramAndItsPluginsAreHardened) {

@@ -144,6 +144,12 @@ class Faults(Bundles):
         self.cluster.__enter__()
         return self.leader_and_followers()
 
+    def test_libcurl_cannot_be_loaded(self):
+        (member,) = self.start(1)
+        (self.folder / "libcurl.so.4").touch()
+        self.environment["LD_LIBRARY_PATH"] = str(self.folder)
+        self.assertEqual(self.scraped(self.take()), [member.name] * 2)
+
     def test_one_member_is_dead_and_one_frozen(self):
         alive, dead, frozen = self.start(3)
         dead.kill()

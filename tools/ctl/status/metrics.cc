@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <memory>
+#include <stdexcept>
 
 #include "client/internal/address.h"
 #include "inspect.pb.h"
@@ -97,7 +98,7 @@ void set_tls(tools::Curl& curl, const client::TlsOptions& tls) {
 }
 
 Page get(const std::string& endpoint, const client::Address& address, const client::Options& options,
-         long http_version) {
+         long http_version) try {
   Page page;
   tools::Curl curl;
   std::string authority = "localhost";
@@ -124,6 +125,11 @@ Page get(const std::string& endpoint, const client::Address& address, const clie
   page.is_unreachable =
       code == CURLE_OPERATION_TIMEDOUT || code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST;
   page.expiry = expiry_of_chain(curl.handle());
+  return page;
+} catch (const std::runtime_error& error) {
+  // libcurl cannot be loaded. The callers do much else that does not need it.
+  Page page;
+  page.error = error.what();
   return page;
 }
 
