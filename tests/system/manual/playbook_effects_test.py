@@ -16,7 +16,7 @@ from deployment import Deployment, Failed, free_ports, wait_for
 from playbook_cases import BUILD, EnvFile, Machine, Operations, Planned, digest
 from playbook_runs import CLEAN, HEAD, Runs
 
-from quorate import calls
+from quorate import calls, check
 
 QUOTA, ADVERTISED = "ETCD_QUOTA_BACKEND_BYTES", "ETCD_ADVERTISE_CLIENT_URLS"
 BACKUP, KEY = "quorate-backup", "--key-file=/etc/quorate/backup/backup.key"
@@ -43,6 +43,11 @@ class Losses(Deployed):
         self.machines = {name: self.installed(name) for name in self.machines}
         self.variables["settings"] = {"ETCD_CLIENT_CRL_FILE": None}
         self.refuses("consent=ETCD_CLIENT_CRL_FILE$")
+
+    def test_a_port_that_setup_has_changed_is_named_as_a_cause(self):
+        self.deploy("ETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381\n")
+        self.setup("--metrics-port=9100")
+        self.refuses("after `quoratectl setup` has changed a port.*consent=ETCD_LISTEN_METRICS_URLS$")
 
     def test_a_shared_client_url(self):
         self.deploy()
@@ -173,6 +178,22 @@ class Machines(Deployed):
         old, new = (steps["check"][key]["environment"] for key in ("old", "new"))
         self.assertEqual(new.items() ^ old.items(), {("ETCD_ELECTION_TIMEOUT", "5")})
         self.assertEqual(steps["old_limits"], NO_WRITES)
+
+    def test_a_new_member_inherits_the_warnings_of_their_plugins(self):
+        only_grpc = '[[transport]]\nplugin = "transport-grpc"\n'
+        self.deploy(f"PLAYBOOK_PLUGINS_SHA256={digest(only_grpc.encode())}\n")
+        self.setup("n4=127.0.0.4")
+        path = self.folder / "members/n4/quorate.env"
+        path.write_text(path.read_text().replace("/etc/quorate/member", str(path.parent)))
+        self.machines["n4"] = Machine(version="0.11.0", package_kind="deb", plugins_file=f"{self.folder}/plugins.toml",
+                                      unit_values={"ETCD_DATA_DIR": f"{self.folder}/data"})
+        self.variables["plugins"] = only_grpc
+        self.enterContext(mock.patch.dict(check._BASE, PATH=str(BUILD / "bin")))
+        for own, expected in ((only_grpc, "^$"), ("# not theirs\n" + only_grpc, "transport-http does not serve")):
+            self.of_hosts["n4"] = {"plugins": own}
+            error, warnings = check.check_change(**{**self.accepts()["steps"]["n4"]["check"], "first_start": {}})
+            self.assertEqual(error, "")
+            self.assertRegex(" ".join(warnings), expected)
 
 
 class Served(Deployed):
@@ -421,6 +442,18 @@ class Places(Runs):
                    playbook="playbooks/remove.yml")
         self.stops("n2 is up, so it is not replaced", CLEAN, "-e", "quorate_replace=n2",
                    playbook="playbooks/replace.yml")
+
+    def test_that_check_adds_nothing_to_the_output_of_a_right_run(self):
+        code, output = self.play(CLEAN, "-e", "quorate_remove=")
+        self.assertEqual((code, re.findall(r"TASK \[(.*)\]", output)[:2]),
+                         (0, ["Check the variables", "Lock and inspect the machines"]), output)
+
+    def test_the_argument_of_an_import_does_not_reach_the_next_one(self):
+        (self.home / "site.yml").write_text("- {import_playbook: playbooks/remove.yml, vars: {quorate_remove: n3}}\n"
+                                            "- import_playbook: playbooks/deploy.yml\n")
+        code, output = self.play(CLEAN, "-e", "quorate_consent=n3", playbook="site.yml")
+        self.assertEqual(code, 0, output)
+        self.assertRegex(output, r"(?s)remove n3 from main.*PLAY \[Deliver files")
 
     def test_the_usual_consent_to_a_restore_shows_whose_snapshot_it_is(self):
         saved = {"revision": 7, "totalKey": 1, "users": ["{{ 6 * 7 }}"], "authEnabled": True,

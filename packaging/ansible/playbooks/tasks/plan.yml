@@ -7,15 +7,6 @@
     backup_host: "{{ (quorate_layout.backup or {}).host | default('') }}"
   register: quorate_variables_checked
 
-- name: Stop at the argument of another playbook # noqa: run-once[task]
-  ansible.builtin.fail:
-    msg: "This playbook would ignore quorate_{{ item.0 }}, which is for {{ item.1 }}.yml. Nothing was changed."
-  loop: [[remove, remove], [replace, replace], [snapshot, restore], [give_up, restore]]
-  when:
-    - lookup('ansible.builtin.vars', 'quorate_' ~ item.0, default='') | default('', true) | string != ''
-    - quorate_request[item.0] | default('') | string == ''
-  run_once: true
-
 - name: Lock and inspect the machines
   quorate_facts:
     unit: "{{ quorate_unit }}"

@@ -24,6 +24,7 @@ _LASTING = (*_MAPS, "quorate_plugins", "quorate_package", "quorate_timeout", "qu
             "quorate_upgrade_snapshots")
 _OURS = (*_LASTING, "quorate_create", "quorate_replace", "quorate_consent", "quorate_snapshot",
          "quorate_bump_revision", "quorate_give_up", "quorate_remove")
+_PLAYBOOK_OF = {"remove": "remove", "replace": "replace", "snapshot": "restore", "give_up": "restore"}
 _BACKUP_HOST = "quorate-backup"
 _INDENT = "Check its spelling and its indentation."
 
@@ -243,6 +244,13 @@ def find_folder(given: str, sources: Iterable[str]) -> Path:
                  if os.path.isdir(folder / "members") and os.path.isdir(folder / "admin")), Path(given)).absolute()
 
 
+def check_arguments(values: Mapping[str, str], request: Mapping[str, Any]) -> None:
+    """The `request` has those that this playbook reads."""
+    for name, playbook in _PLAYBOOK_OF.items():
+        if values.get(f"quorate_{name}", "") not in ("", "None", "False") and request.get(name, "") == "":
+            raise Slip(f"This playbook would ignore quorate_{name}, which is for {playbook}.yml.")
+
+
 def read_options(values: Mapping[str, str]) -> dict[str, Any]:
     try:
         is_ssh_only = boolean(values.get("quorate_ssh_only", "false"))
@@ -269,6 +277,7 @@ class ActionModule(ActionBase):
             values = {name: self._evaluate(path, name, task_vars[name]) for name in _OURS
                       if name in task_vars and not (is_backup and name in _OF_MEMBERS)}
             file.check_blocks(task_vars["groups"], recorded_names(folder), values.get("quorate_consent", ""))
+            check_arguments(values, self._templar.template(task_vars["quorate_request"]))
             options = read_options(values)
         except Slip as slip:
             return {"failed": True, "msg": f"{slip} Nothing was changed."}

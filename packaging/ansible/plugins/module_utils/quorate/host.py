@@ -228,7 +228,8 @@ class Host:
         old = settings.in_force(machine, steps.environment) if self.is_installed else dict(self.from_setup)
         old.update((name, value) for name, value in steps.environment.items() if name in (*INITIAL, "ETCD_DATA_DIR")
                    or (not self.is_installed and any(one.effective.get(name) == value for one in members)))
-        steps.check = {"old": {"environment": old, "plugins": ""}, "plugins_file": steps.plugins_file,
+        old_plugins = steps.plugins if not self.is_installed and settings.PLUGINS_DIGEST in old else ""
+        steps.check = {"old": {"environment": old, "plugins": old_plugins}, "plugins_file": steps.plugins_file,
                        "new": {"environment": steps.environment, "plugins": steps.plugins},
                        "first_start": steps.first_start, "used_bytes": used_bytes}
         # A new setting may name a file that this run brings.

@@ -110,7 +110,8 @@ class Plan:
         if losers:
             lost = "; ".join(f"{name} on {services}" for name, services in losers.items())
             self.require_consent(",".join(losers), f"These settings would go, or no longer have their value: {lost}. "
-                                 "If that is a slip, look at variables.yml, the files beside it, and -e.")
+                                 "That is expected after `quoratectl setup` has changed a port. If it is a slip, look "
+                                 "at variables.yml, the files beside it, and -e.")
         members = [host.machine for host in self.hosts.values() if host.service.cluster and host.is_installed]
         for host in self.hosts.values():
             steps = host.steps
