@@ -447,6 +447,9 @@ Status read_limits(Config* config) {
   NodeOptions& node = config->node;
   node.max_txn_ops =
       static_cast<uint32_t>(at_most(config, "max-txn-ops", values.number("max-txn-ops"), UINT32_MAX));
+  if (node.max_txn_ops == 0)
+    config->notices.push_back(
+        {Notice::Level::kWarn, "--max-txn-ops=0 refuses every transaction; the default is 128", {}});
   node.quota_bytes = values.signed_number("quota-backend-bytes");
   read_cache(config);
   if (Status s = read_threads(config); !s.ok()) return s;

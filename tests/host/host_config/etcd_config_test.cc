@@ -156,6 +156,7 @@ TEST(EtcdFlags, UnusualValuesAreAcceptedWithAWarning) {
       {"--max-request-bytes=33554432", "exceeded recommended request limit"},
       {"--max-request-bytes=16383", "the request limit is in bytes"},
       {"--max-request-bytes=10737418240", "used=134217728"},
+      {"--max-txn-ops=0", "refuses every transaction"},
       {"--max-txn-ops=4294967296", "used=4294967295"},
       {"--max-learners=4294967296", "used=4294967295"},
       {"--compaction-batch-limit=-1", "used=1000"},
