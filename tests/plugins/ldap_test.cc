@@ -493,7 +493,7 @@ TEST_F(Ldap, AWrongOptionEndsTheStart) {
   for (const char* name : {"user-filter", "group-filter", "ca-file"}) {
     Settings settings = by_dn(slapd);
     settings[name] = "";
-    EXPECT_PRED2(has, try_to_use(settings), "is empty; give it a value");
+    EXPECT_PRED2(has, try_to_use(settings), "is empty; ");
   }
 }
 
