@@ -181,6 +181,7 @@ class Vendor(unittest.TestCase):
         self.assertEqual(code.read_bytes().count(name), 1)
         library.write_bytes(code.read_bytes().replace(name, name.replace(b"grpc", b"acme")))
         library.chmod(0o755)
+        self.site.run("objcopy", "--remove-section=.quorate.checksum", library)
         self.site.run(self.member.binary, "plugin", "seal", library)
         self.configure(f"[[transport]]\nplugin = 'transport-acme'\npath = '{library}'\n"
                        "[[transport]]\nplugin = 'transport-http'\n")
