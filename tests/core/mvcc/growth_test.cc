@@ -162,7 +162,7 @@ TEST_F(Growth, TheCacheGrowsForLiveRecordsOnly) {
   for (int i = 0; i < 100; ++i) put(0, 100, 1, value);
   EXPECT_LE(rig_.store->cache_bytes(), kMiB);
   for (int i = 0; i < 200; ++i) put(100 * (i % 40), 100 * (i % 40) + 100, 1, value);
-  EXPECT_NEAR(rig_.store->cache_bytes(), 6 * kMiB, kMiB / 4);  // 1.5 times the live data
+  EXPECT_NEAR(rig_.store->cache_bytes(), 6 * kMiB, 0.25 * kMiB);  // 1.5 times the live data
   for (int i = 0; i < 200; ++i) put(100 * i, 100 * i + 100, 1, value);
   EXPECT_GT(rig_.store->cache_bytes(), 15 * kMiB);
   EXPECT_LE(rig_.store->cache_bytes(), 16 * kMiB);
