@@ -14,25 +14,25 @@
 
 namespace quorate::ctl {
 
-using namespace host;
 using plugin::Code;
 using plugin::Status;
 
 namespace {
 
 struct Tool {
-  PluginsConfig config;
-  std::unique_ptr<LogSink> log;
-  std::optional<PluginFactory> plugins;
+  host::PluginsConfig config;
+  std::unique_ptr<host::LogSink> log;
+  std::optional<host::PluginFactory> plugins;
 };
 
 Status open_tool(const std::string& plugins_file, const std::string& data_directory, Tool** out) {
   // Plugins stay loaded, and their threads may log, until the process ends.
   static Tool* const tool = new Tool;
   *out = tool;
-  Status status = find_plugins(plugins_file, data_directory, &tool->config);
+  Status status = host::find_plugins(plugins_file, data_directory, &tool->config);
   if (status.ok())
-    status = LogSink::open({.level = plugin::LogLevel::kWarn, .format = LogFormat::kConsole}, &tool->log);
+    status = host::LogSink::open({.level = plugin::LogLevel::kWarn, .format = host::LogFormat::kConsole},
+                                 &tool->log);
   if (status.ok()) tool->plugins.emplace(tool->log.get());
   return status;
 }
@@ -53,14 +53,14 @@ Status use_recorded_log(const DirectoryInfo& found, NodeOptions* node) {
                               "; name the log that belongs to it with --wal-dir"};
 }
 
-Status find_member(const StoppedPaths& paths, Config* config) {
+Status find_member(const StoppedPaths& paths, host::Config* config) {
   std::vector<std::string> flags = {"--data-dir=" + paths.data_dir};
   if (!paths.wal_dir.empty()) flags.push_back("--wal-dir=" + paths.wal_dir);
   if (!paths.plugins.empty()) flags.push_back("--plugins=" + paths.plugins);
-  Action action = Action::kRun;
-  if (const FlagError error = read_config(flags, {}, config, &action); !error.ok())
+  host::Action action = host::Action::kRun;
+  if (const host::FlagError error = host::read_config(flags, {}, config, &action); !error.ok())
     return {Code::kInvalid, error.message};
-  FileSystem& files = machine().files;
+  FileSystem& files = host::machine().files;
   NodeOptions& node = config->node;
   const DirectoryInfo found = inspect_directory(files, node);
   if (!found.error.ok()) return found.error;
@@ -73,12 +73,12 @@ Status find_member(const StoppedPaths& paths, Config* config) {
   return node.wal_directory.empty() ? use_recorded_log(found, &node) : Status();
 }
 
-Status run_stopped(const Config& config, const std::function<Status(const MigrateEnvironment&)>& work) {
+Status run_stopped(const host::Config& config, const std::function<Status(const MigrateEnvironment&)>& work) {
   Tool* tool = nullptr;
   if (Status s = open_tool(config.plugins_file, config.node.data_directory, &tool); !s.ok()) return s;
   Status status;
   try {
-    status = work(OfflineSession(tool->log.get()).for_stopped_member(&*tool->plugins, tool->config));
+    status = work(host::OfflineSession(tool->log.get()).for_stopped_member(&*tool->plugins, tool->config));
   } catch (const std::exception& error) {
     status = {Code::kIo, error.what()};
   }
@@ -99,16 +99,16 @@ void copy_writable(const std::filesystem::path& from, const std::filesystem::pat
 }
 
 Status copy_member(const NodeOptions& node, const NodeOptions& copy, bool is_salvage) {
-  FileSystem& files = machine().files;
+  FileSystem& files = host::machine().files;
   const DirectoryInfo from = inspect_directory(files, node), to = inspect_directory(files, copy);
   const std::string& scratch = copy.data_directory;
   // Opened for reading, so that a read-only mount of a running member is noticed too.
-  std::list<OpenFile> locks;
+  std::list<host::OpenFile> locks;
   for (const std::string& path : from.lock_files)
     locks.emplace_back(open(path.c_str(), O_RDONLY | O_CLOEXEC));
   struct flock whole {};
   whole.l_type = F_RDLCK;
-  for (const OpenFile& lock : locks)
+  for (const host::OpenFile& lock : locks)
     if (lock.get() >= 0 && fcntl(lock.get(), F_OFD_SETLK, &whole) != 0 &&
         (errno == EAGAIN || errno == EACCES))
       return {Code::kBusy,
@@ -131,7 +131,7 @@ Status copy_member(const NodeOptions& node, const NodeOptions& copy, bool is_sal
 
 // The user knows the member's files, and not their copies.
 std::string with_original_paths(std::string text, const NodeOptions& node, const NodeOptions& copy) {
-  FileSystem& files = machine().files;
+  FileSystem& files = host::machine().files;
   const DirectoryInfo from = inspect_directory(files, node), to = inspect_directory(files, copy);
   boost::replace_all(text, to.wal_directory, from.wal_directory);
   boost::replace_all(text, to.member_directory, from.member_directory);
@@ -141,26 +141,26 @@ std::string with_original_paths(std::string text, const NodeOptions& node, const
 }  // namespace
 
 std::string engine_to_migrate_to(const std::string& plugins_file, const std::string& data_directory) {
-  PluginsConfig plugins;
-  Status status = find_plugins(plugins_file, data_directory, &plugins);
+  host::PluginsConfig plugins;
+  Status status = host::find_plugins(plugins_file, data_directory, &plugins);
   if (!status.ok()) return {};
   const std::string& wanted = plugins.storage.request.name;
   NodeOptions node;
   node.data_directory = data_directory;
-  for (const std::string& engine : inspect_directory(machine().files, node).engines)
+  for (const std::string& engine : inspect_directory(host::machine().files, node).engines)
     if (engine != wanted) return wanted;
   return {};
 }
 
 Status save_offline(const StoppedPaths& paths, const std::string& scratch, Salvage salvage,
                     const std::function<void(std::string_view)>& output, SavedMember* out) {
-  Config config;
+  host::Config config;
   if (Status s = find_member(paths, &config); !s.ok()) return s;
   NodeOptions copy;
   copy.data_directory = scratch;
   if (Status s = copy_member(config.node, copy, salvage != Salvage::kNo); !s.ok()) return s;
   return run_stopped(config, [&](const MigrateEnvironment& environment) {
-    Status status = save_copied_member(environment, copy, salvage, new_sha256, output, out);
+    Status status = save_copied_member(environment, copy, salvage, host::new_sha256, output, out);
     out->damage = with_original_paths(out->damage, config.node, copy);
     out->loss.cause = with_original_paths(out->loss.cause, config.node, copy);
     if (status.ok() || status.code() == Code::kIo || status.code() == Code::kNoSpace) return status;
@@ -169,9 +169,9 @@ Status save_offline(const StoppedPaths& paths, const std::string& scratch, Salva
 }
 
 Status defragment_offline(const StoppedPaths& paths) {
-  Config config;
+  host::Config config;
   if (Status s = find_member(paths, &config); !s.ok()) return s;
-  create_files_as_data_owner(config.node, &config.notices);
+  host::create_files_as_data_owner(config.node, &config.notices);
   return run_stopped(config, [&](const MigrateEnvironment& environment) {
     return defragment_member(environment, config.node);
   });
@@ -180,22 +180,23 @@ Status defragment_offline(const StoppedPaths& paths) {
 Status restore_offline(const std::vector<std::string>& flags, const RestoreOptions& options,
                        const decltype(RestoreEnvironment::progress)& progress, std::string* data_directory,
                        Restored* out) {
-  Config config;
-  Action action = Action::kRun;
-  if (const FlagError error = read_config(flags, {}, &config, &action); !error.ok())
+  host::Config config;
+  host::Action action = host::Action::kRun;
+  if (const host::FlagError error = host::read_config(flags, {}, &config, &action); !error.ok())
     return {plugin::Code::kInvalid, error.message};
   *data_directory = config.node.data_directory;
-  create_files_as_data_owner(config.node, &config.notices);
+  host::create_files_as_data_owner(config.node, &config.notices);
   Tool* tool = nullptr;
-  Status status = check_folders(config);
-  if (status.ok()) status = check_bootstrap(config, {.timeout_ms = 0});
+  Status status = host::check_folders(config);
+  if (status.ok()) status = host::check_bootstrap(config, {.timeout_ms = 0});
   if (status.ok()) status = open_tool(config.plugins_file, config.node.data_directory, &tool);
   if (!status.ok()) return status;
 
   EngineChoice engine;
   config.node.engine_name = tool->config.storage.request.name;
-  status = load_engine(&*tool->plugins, tool->config, config.node.engine_name, &engine);
-  if (status.ok()) status = restore_snapshot(config.node, engine, options, tool->log.get(), progress, out);
+  status = host::load_engine(&*tool->plugins, tool->config, config.node.engine_name, &engine);
+  if (status.ok())
+    status = host::restore_snapshot(config.node, engine, options, tool->log.get(), progress, out);
   tool->log->flush(500);
   return status;
 }
