@@ -27,7 +27,7 @@ enum class CompactionMode : uint32_t { kPeriodic = 0, kRevision = 1 };
 // How a member of a standby reaches its source.
 struct StandbyOptions {
   std::vector<std::string> urls;                    // the source's client URLs; empty: none
-  std::string user, password;                       // with the role root; no user: no login
+  std::string user, password;                       // no user: no login
   uint64_t compare_interval_ns = 3600'000'000'000;  // between comparisons of hashes; 0: only when in doubt
 };
 
