@@ -189,10 +189,14 @@ TEST_F(Growth, CurrentRecordsStayCachedWithoutBeingRead) {
     for (int i = 0; i < keys; ++i) {
       const mvcc::KeyVersion version = *rig_.store->get(key(i));
       const uint8_t* const bytes = parts.cache.find(version.ref);
-      if (bytes == nullptr)
+      if (bytes == nullptr) {
         ++lost;
-      else
-        ASSERT_EQ(mvcc::key_of({bytes, version.record_size}), key(i));
+        continue;
+      }
+      mvcc::KeyValueView kv;
+      ASSERT_TRUE(mvcc::decode({bytes, version.record_size}, &kv));
+      ASSERT_EQ(kv.key, key(i));
+      ASSERT_EQ(kv.value, value);
     }
     EXPECT_EQ(lost, 0) << size << " bytes, stride " << stride;
     // The version that a watcher gets as prev_kv.
