@@ -442,6 +442,17 @@ void ServerSession::read_on() {
 }
 
 // Not those whose next bytes wait for us.
+static bool awaits_bytes(const Call& call) {
+  return !call.in.is_discarding() && !call.window_slot.is_waiting() && call.in.inside_message();
+}
+
+bool ServerSession::is_uploading() const {
+  for (const Call* call = calls_; call != nullptr; call = call->next) {
+    if (awaits_bytes(*call)) return true;
+  }
+  return unfinished_headers() != 0;
+}
+
 void ServerSession::drop_unfinished() {
   if (http2_ == nullptr || closing() || is_over_) return;
   now_ = connection_->now_ns();
@@ -451,8 +462,7 @@ void ServerSession::drop_unfinished() {
   }
   std::vector<Call*> stalled;
   for (Call* call = calls_; call != nullptr; call = call->next) {
-    if (!call->in.is_discarding() && !call->window_slot.is_waiting() && call->in.inside_message())
-      stalled.push_back(call);
+    if (awaits_bytes(*call)) stalled.push_back(call);
   }
   for (Call* call : stalled) {
     leave_room(call);

@@ -161,6 +161,7 @@ class ServerSession final : public SessionOf<plugin::Session>, private plugin::I
   void pause_or_resume();
   void read_on() override;
   void drop_unfinished() override;
+  bool is_uploading() const override;
   void turn_away();
   void truncate(ServerCall* call);
   void end_truncated();

@@ -113,6 +113,7 @@ class Session final : public plugin::Counted<plugin::Session>,
   void pause_or_resume();
   void read_on() override;
   void drop_unfinished() override;
+  bool is_uploading() const override { return !exchange_ || exchange_->in_work_ == 0; }
   void arm();
 
   plugin::Ref<plugin::Connection> connection_;  // null after on_closed

@@ -18,6 +18,7 @@ struct Client : Intake::Client {
   Client(Intake* intake, bool is_proven = false) : intake(*intake), is_proven(is_proven) {}
   ~Client() { intake.leave(this); }
   void read_on() override { is_read = true; }
+  bool is_uploading() const override { return !waits_for_core; }
   void drop_unfinished() override {
     ++dropped;
     bytes = 0;
@@ -37,7 +38,7 @@ struct Client : Intake::Client {
   Intake& intake;
   const bool is_proven;
   uint64_t bytes = 0, dropped = 0, now_ns = 0;
-  bool is_read = true;
+  bool is_read = true, waits_for_core = false;
 };
 
 class IntakeTest : public testing::Test {
@@ -84,6 +85,22 @@ TEST_F(IntakeTest, WhoHasFinishedACallComesFirst) {
   clients_[Intake::kAll >> 20]->finish();
   EXPECT_TRUE(known.is_read);
   EXPECT_FALSE(stranger.is_read);
+}
+
+TEST_F(IntakeTest, OthersPassASlowUploadButNotARequestThatWaitsForCore) {
+  fill();
+  Client& has_turn = *clients_.back();
+  Client& next = add();
+  next.send(60'000);
+  const auto look_for_half_a_second = [&] {
+    for (int i = 0; i < 5; ++i) intake_.look(now_ += Intake::kPause);
+  };
+  has_turn.waits_for_core = true;
+  look_for_half_a_second();
+  EXPECT_FALSE(next.is_read);
+  has_turn.waits_for_core = false;
+  look_for_half_a_second();
+  EXPECT_TRUE(next.is_read);
 }
 
 TEST_F(IntakeTest, WhoIsSilentGivesWay) {

@@ -80,6 +80,8 @@ class Intake {
     virtual void read_on() = 0;
     // Lets go of what does not come to its end, and says so with Intake::holds().
     virtual void drop_unfinished() = 0;
+    // Returns false while it waits for core alone. Reading more clients would then only take memory.
+    virtual bool is_uploading() const { return true; }
     // So many bytes have come of it, whatever they are.
     void heard(uint64_t bytes) {
       heard_ += bytes;
@@ -333,7 +335,7 @@ inline void Intake::look(uint64_t now_ns) {
   if (now_ns - looked_ns_ < kPause || waiting == 0) return;
   looked_ns_ = now_ns;
   update_budget();
-  if (++turn_looks_ > kLongTurnLooks) is_held_up_ = true;
+  if (++turn_looks_ > kLongTurnLooks && turn_ != nullptr && turn_->is_uploading()) is_held_up_ = true;
   if (turn_looks_ > kSilentLooks) is_slow_ = true;
   const uint64_t pace = std::clamp(waiting * kPaceForEach, kLittle, kMostPace);
   std::vector<std::pair<Client*, bool>> silent;  // and whether for a whole silence
