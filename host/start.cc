@@ -127,9 +127,17 @@ Status predict(const Config& config, LogSink* log, std::string* verdict) {
   const plugin::Ref<plugin::Log> core_log = log->named("core");
   const Runtime runtime{nullptr, &files, &machine().random, core_log.get()};
   if (Status s = predict_start(runtime, node, is_running); !s.ok()) return s;
-  const bool needs_logins = !config.root_password.empty() || !config.asks_for_logins.empty();
-  if (!needs_logins || is_running || !has_never_had_users(runtime, node)) return {};
-  return {plugin::Code::kInvalid, missing_logins(config)};
+  if (config.root_password.empty() && config.asks_for_logins.empty()) return {};
+  if (!is_running && has_never_had_users(runtime, node))
+    return {plugin::Code::kInvalid, missing_logins(config)};
+  // Only the cluster knows. A warning would also reach every member that is set up right.
+  if (directory.is_initialized) {
+    *verdict += "\n# But if `quoratectl auth status` shows that authentication is off, unset " +
+                (config.asks_for_logins.empty() ? "ETCD_ROOT_PASSWORD and ETCD_ROOT_PASSWORD_FILE"
+                                                : config.asks_for_logins) +
+                ", or the start may be refused.";
+  }
+  return {};
 }
 
 }  // namespace

@@ -267,6 +267,10 @@ class BitnamiVariables(Test):
         self.refuses("applies only to a cluster's first start", node.flags(), PASSWORD)
         self.refuses("does not enable authentication", node.flags(), NO_ANONYMOUS)
         with node.serving(node.flags()):
+            for variables in (PASSWORD, NO_ANONYMOUS):
+                verdict = subprocess.check_output([BIN / "quorate", *node.flags("--check-config")], env=variables,
+                                                  stderr=subprocess.DEVNULL, text=True)
+                self.assertIn(f"authentication is off, unset {next(iter(variables))}", verdict)
             for line in ("user add root:secret", "auth enable"):
                 node.ctl(line)
         with node.serving(node.flags(), NO_ANONYMOUS):
