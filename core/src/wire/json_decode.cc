@@ -133,7 +133,8 @@ class JsonDecoder {
     std::string_view digits;
     if (c == '"') {
       if (!in_.string(&digits)) return false;
-      if (f.kind == Kind::kEnum && digits.empty()) {  // as clients write a field that they do not set
+      // Clients write that for a field that they do not set. In a list, it would add the first value.
+      if (f.kind == Kind::kEnum && digits.empty() && !f.repeated) {
         *v = 0;
         return true;
       }

@@ -265,6 +265,11 @@ TEST(Json, DepthIsBounded) {
   EXPECT_NE(error_of<api::TxnRequest>(arrays).find("recursion"), std::string::npos);
 }
 
+TEST(Json, AnEmptyNameInAListOfEnumsIsNotTheFirstValue) {
+  EXPECT_NE(error_of<api::WatchRequest>(R"({"create_request":{"filters":[""]}})").find("filters"),
+            std::string::npos);
+}
+
 TEST(Json, EnumNamesHaveAnyLetterCaseAndMustBeKnown) {
   Arena arena;
   api::RangeRequest m;
