@@ -171,6 +171,7 @@ Status Database::status(SnapshotStatus* out) const {
     });
     if (!status.ok()) return status;
   }
+  out->revision = std::max(out->revision, summary_.compacted);  // a raised revision has no record
   out->total_keys = static_cast<int64_t>(live.size());
   return {};
 }

@@ -72,6 +72,19 @@ TEST_F(SafeDefaults, ARestoreRaisesTheRevisionAndEndsResumedWatches) {
   EXPECT_EQ(put_at(server, "k"), saved + 1);
 }
 
+TEST_F(SafeDefaults, TheStatusOfASnapshotShowsARaisedRevision) {
+  Server server(quorate());
+  ASSERT_TRUE(server.start()) << server.log();
+  const int64_t saved = put_at(server, "k");
+  ASSERT_EQ(save(server).code, 0);
+  ASSERT_EQ(server.stop(), 0);
+  ASSERT_EQ(restore(server).code, 0);
+  ASSERT_TRUE(server.start()) << server.log();
+  ASSERT_EQ(save(server).code, 0);
+  const Ended status = ctl_at(server.endpoint(), "snapshot status -w json " + file_);
+  EXPECT_TRUE(has(status.out, "\"revision\":" + to_string(saved + kBump))) << status.out;
+}
+
 TEST_F(SafeDefaults, AMemberWithoutALeaderIsSavedOnlyOnRequest) {
   Cluster cluster(quorate(), std::vector<ServerSetup>(2));
   ASSERT_TRUE(cluster.start()) << cluster.log();
