@@ -8,6 +8,7 @@
 #include "libs/offline/dry_run.h"
 #include "libs/offline/session.h"
 #include "libs/process/notify.h"
+#include "libs/settings/config_auth.h"
 #include "quorate/offline.h"
 
 namespace quorate::host {
@@ -64,7 +65,8 @@ class DataLoader {
                [&](Restored* out) { return quorate::restore(environment_, node_, options, out); });
   }
 
-  Status import() {
+  Status import(std::string error_without_auth) {
+    environment_.error_without_auth = std::move(error_without_auth);
     log_->write(LogLevel::kInfo, kCaller, is_dry_run_ ? "dry run of the import" : "importing etcd's data",
                 json_fields({{"data-dir", node_.data_directory}}));
     return run("imported etcd's data", [&](Restored* out) { return import_etcd(environment_, node_, out); });
@@ -165,8 +167,10 @@ Status prepare_data(const Config& config, const EngineChoice& engine, LogSink* l
                "remove --restore-from",
                json_fields({{"from", options.path}, {"data-dir", node.data_directory}}));
   }
-  return needs_import(files, node) ? DataLoader(node, engine, log, config.check_only).import()
-                                   : check_restored_directory(files, node);
+  if (!needs_import(files, node)) return check_restored_directory(files, node);
+  // The start would refuse it later, when etcd's files have been moved aside.
+  return DataLoader(node, engine, log, config.check_only)
+      .import(config.asks_for_logins.empty() ? "" : missing_logins(config));
 }
 
 }  // namespace quorate::host

@@ -42,6 +42,8 @@ struct RestoreEnvironment {
   // Ends the error for a directory that already has data.
   const char* existing_data_advice =
       "to keep it, start without --restore-from, and to replace it, move it away";
+  // If it is not empty, an import of data without authentication fails with this text.
+  std::string error_without_auth = {};
 };
 
 struct RestoreOptions {

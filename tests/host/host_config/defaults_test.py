@@ -315,6 +315,9 @@ class BitnamiVariables(Test):
             wait_until(lambda: node.ctl("put k v") == "OK\n", "etcd")
             process.terminate()
             process.wait()
+        self.refuses("does not enable authentication", flags, NO_ANONYMOUS)
+        self.assertEqual(sorted(path.name for path in (node.data / "member").iterdir()), ["snap", "wal"])
+        self.assertTrue((node.data / "member/snap/db").exists())
         for _ in ("the import", "a restart"):
             with node.serving(flags, PASSWORD):
                 self.assertEqual(json.loads(node.post("kv/range")[1])["count"], "1")

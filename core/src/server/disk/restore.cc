@@ -4,6 +4,7 @@
 
 #include "api/ids.h"
 #include "api/messages.h"
+#include "auth/auth_store.h"
 #include "backup/buckets.h"
 #include "base/crc32c.h"
 #include "quorate/backup.h"
@@ -303,6 +304,8 @@ Status import_member(const RestoreEnvironment& environment, const NodeOptions& n
   if (log.has_v2_keys)
     return refuse_import(node,
                          "it holds keys of the v2 API, which neither an import nor etcd's snapshot carries");
+  if (!environment.error_without_auth.empty() && !records.contains(std::string(auth::kEnabledRecord)))
+    return {Code::kInvalid, environment.error_without_auth};
 
   const std::string suffix = std::string("/") + DataDir::kImported;
   NewMember member(environment, node, node.data_directory + "/member" + suffix,
