@@ -181,8 +181,9 @@ FlagError choose_plugins(Config* config, LogSink* log, PluginsConfig* out) {
   if (const Status s = read_standby_flags(config); !s.ok()) return {1, s.text(), {}};
   add_tls_options(*config, out);
   add_jwt_options(*config, out);
-  const bool has_only_tls = std::ranges::all_of(
-      config->listen_client, [](const Url& url) { return url.is_secure() && !url.also_plaintext; });
+  const auto is_only_tls = [](const Url& url) { return url.is_secure() && !url.also_plaintext; };
+  const bool has_only_tls = std::ranges::all_of(config->listen_client, is_only_tls) &&
+                            std::ranges::all_of(config->listen_client_http, is_only_tls);
   if (has_only_tls && requires_client_certificates(*out)) config->asks_for_logins.clear();
   return {};
 }

@@ -49,11 +49,12 @@ void note_adjusted(Config* config, const char* name, uint64_t used) {
        {{"flag", name}, {"value", config->values.text(name)}, {"used", std::to_string(used)}}});
 }
 
-// As the scripts of Bitnami's image read a boolean.
+// Compose's list of variables and `docker --env-file` keep the quotes around a value.
 bool is_yes(std::string value) {
+  std::erase_if(value, [](char c) { return c == '"' || c == '\''; });
   value = lower_case(value);
   const std::string_view word = plugin::trim_blanks(value);
-  return word == "yes" || word == "true" || word == "1";
+  return word == "yes" || word == "y" || word == "on" || word == "true" || word == "1";
 }
 
 // Settings by which somebody expects a closed cluster.

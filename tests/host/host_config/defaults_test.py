@@ -252,8 +252,9 @@ class Certificates(Test):
 
     def test_they_count_as_authentication(self) -> None:
         both = f"--listen-client-urls={self.node.url},{self.node.url.replace('http', 'https')}"
-        self.refuses("does not enable authentication",
-                     self.tls_flags("--client-cert-auth", f"--trusted-ca-file={self.ca}", both), NO_ANONYMOUS)
+        for plaintext in (both, f"--listen-client-http-urls=http://127.0.0.1:{free_ports(1)[0]}"):
+            self.refuses("does not enable authentication",
+                         self.tls_flags("--client-cert-auth", f"--trusted-ca-file={self.ca}", plaintext), NO_ANONYMOUS)
         with self.node.serving(self.tls_flags("--client-cert-auth", f"--trusted-ca-file={self.ca}"), NO_ANONYMOUS):
             self.assertRaises(OSError, fetch, self.node.url.replace("http", "https") + "/version",
                               context=ssl.create_default_context(cafile=self.ca))
@@ -327,7 +328,9 @@ class BitnamiVariables(Test):
         self.refuses("QUORATE_RESTORE_FROM", flags, {"ETCD_START_FROM_SNAPSHOT": "yes"})
         self.refuses("ALLOW_NONE_AUTHENTICATION=no does not enable authentication", flags, NO_ANONYMOUS)
         self.refuses("QUORATE_ROOT_PASSWORD does not", flags, {"QUORATE_ROOT_PASSWORD": "secret"})
-        self.passes_check(flags, {"ETCD_START_FROM_SNAPSHOT": "no", "ALLOW_NONE_AUTHENTICATION": "Yes"})
+        self.refuses("does not enable authentication", flags, {"ALLOW_NONE_AUTHENTICATION": '"no"'})
+        for yes in ("Yes", '"yes"', "on"):
+            self.passes_check(flags, {"ETCD_START_FROM_SNAPSHOT": "no", "ALLOW_NONE_AUTHENTICATION": yes})
 
     def test_a_password_file_with_more_than_the_password(self) -> None:
         node, variables = self.node, {"ETCD_ROOT_PASSWORD_FILE": "password"}
