@@ -423,6 +423,17 @@ TEST(Status, ShowsWhatItCanOfEtcd) {
   EXPECT_PRED2(has, outcome(server.endpoint(), "status"), "etcd 3.4.");
 }
 
+TEST(Learners, ACompactionEndsIfOnlyALearnerAnswers) {
+  ServerSetup setup = quick();
+  setup.flags.emplace_back("--strict-reconfig-check=false");
+  Cluster cluster(quorate(), {setup});
+  ASSERT_TRUE(cluster.start()) << cluster.log();
+  ASSERT_EQ(cluster.add(setup, true), "");
+  await_status(cluster[0].endpoint(), "learner");
+  const std::string endpoints = cluster[1].endpoint() + ",127.0.0.1:" + std::to_string(free_port());
+  EXPECT_EQ(run(command_for(endpoints, "compaction --physical 1"), kWait).code, 1);
+}
+
 TEST(MemberNames, PromoteMoveLeaderAndRemoveTakeThem) {
   ServerSetup setup = quick();
   setup.flags.emplace_back("--strict-reconfig-check=false");

@@ -14,10 +14,16 @@ client::Status call_while_alive(const Context& context, const Arguments& argumen
                             {.timeout = client::kNoTimeout, .stop = stop.get_token()});
   });
   while (future.wait_for(std::chrono::milliseconds(250)) != std::future_status::ready) {
-    pb::StatusResponse ignored;
-    client::Status alive = context.try_call("Maintenance/Status", pb::StatusRequest(), ignored,
-                                            {.require_leader = needs_leader});
-    if (alive.code != client::Code::kDeadlineExceeded && alive.code != client::Code::kUnavailable) continue;
+    // A learner would answer Status, but refuses this, as it does the call itself.
+    pb::LeaseTimeToLiveResponse lease;
+    pb::StatusResponse status;
+    client::Status alive = needs_leader
+                               ? context.try_call("Lease/LeaseTimeToLive", pb::LeaseTimeToLiveRequest(),
+                                                  lease, {.require_leader = true})
+                               : context.try_call("Maintenance/Status", pb::StatusRequest(), status);
+    if (alive.code != client::Code::kDeadlineExceeded && alive.code != client::Code::kUnavailable &&
+        alive.code != client::Code::kFailedPrecondition)
+      continue;
     stop.request_stop();
     const client::Status stopped = future.get();
     alive.outcome_unknown = stopped.outcome_unknown;
