@@ -283,6 +283,8 @@ TEST_F(Continuous, MistakesAreNamed) {
   const std::pair<Words, const char*> cases[] = {
       {{"run", "--command-timeout=200ms"}, "cannot connect to"},
       {{"run", "--retain=week"}, "such as 12h or 7d"},
+      {{"run", "--retain=3m"}, "write 30d for a month, or 3m0s"},
+      {{"run", "--retain=3m0s", "--command-timeout=200ms"}, "cannot connect to"},
       {{"run", "--to=https://example.org/bucket"}, "s3://BUCKET/PREFIX"},
       {{"run", "--key-file=" + folder_ / "short"}, "at least 32 bytes"},
       {{"run", "--key-file="}, "must not be empty"},

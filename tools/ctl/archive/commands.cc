@@ -75,6 +75,11 @@ int run(const Arguments& arguments) {
     throw Failure(kBadArguments, "--interval must be at least 50ms, and at most a year");
   if (schedule.snapshot_interval_ns < schedule.interval_ns)
     throw Failure(kBadArguments, "--snapshot-interval must be at least --interval");
+  // What a shorter time does not cover is deleted at once.
+  if (const std::string& retain = arguments.text("retain");
+      retain.ends_with('m') && to_uint(retain.substr(0, retain.size() - 1)).value_or(0) != 0)
+    throw Failure(kBadArguments, "--retain=" + retain + " would mean minutes; write 30d for a month, or " +
+                                     retain + "0s if you do mean minutes");
   if (schedule.retain_ns != 0 && schedule.retain_ns < schedule.interval_ns)
     throw Failure(kBadArguments, "--retain must be at least --interval, or 0 to keep everything");
   if (const std::string& address = arguments.text("metrics-addr"); !address.empty()) {
