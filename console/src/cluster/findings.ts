@@ -251,9 +251,6 @@ function* checkPrefixQuotas(cluster: Cluster): Generator<Finding> {
     const files = [...byDigest].map(([digest, labels]) => `${digest} on ${labels.join(", ")}`).join("; ");
     const problem = `The members have different limits files: ${files}.`;
     yield warning("limits-differ", problem, "Give all the same --limits-file.");
-  } else if (new Set(ofMembers.map((samples) => JSON.stringify(samples.map(({ labels }) => labels)))).size > 1) {
-    const problem = "The members have different quotas for prefixes.";
-    yield warning("quotas-differ", problem, "Give all the same --limits-file.");
   }
 }
 

@@ -417,25 +417,17 @@ class Inspection {
     }
   }
 
-  // A member without a digest still shows its quotas.
   void check_same_limits() {
     LabelsByVersion by_digest;
-    std::set<std::map<std::string, bool>> quotas;
     for (const Member& member : cluster_.members) {
       if (!member.report || member.report->quorate_version.empty()) continue;
       if (const std::string& digest = member.report->limits_digest; !digest.empty())
         by_digest[digest].push_back(label_of(member));
-      std::map<std::string, bool> own;
-      for (const auto& [prefix, use] : member.report->prefix_quotas) own[prefix] = use.second;
-      quotas.insert(std::move(own));
     }
     if (by_digest.size() > 1)
       warn("limits-differ", 0,
            "The members have different limits files: " + list_versions(by_digest) +
                ". Give all the same --limits-file.");
-    else if (quotas.size() > 1)
-      warn("quotas-differ", 0,
-           "The members have different quotas for prefixes. Give all the same --limits-file.");
   }
 
   // While a member is absent, such an endpoint may be another address of that member.
