@@ -195,6 +195,13 @@ class Machines(Deployed):
             self.assertEqual(error, "")
             self.assertRegex(" ".join(warnings), expected)
 
+    def test_a_rotated_log_passes_the_check(self):
+        self.enterContext(mock.patch.dict(check._BASE, PATH=str(BUILD / "bin")))
+        old = {"ETCD_NAME": "n1", "ETCD_DATA_DIR": f"{self.folder}/data"}
+        new = {**old, "ETCD_LOG_OUTPUTS": f"{self.folder}/log", "ETCD_ENABLE_LOG_ROTATION": "true"}
+        self.assertEqual(check.check_change({"environment": old}, {"environment": new}, f"{self.folder}/plugins.toml"),
+                         ("", []))
+
 
 class Served(Deployed):
     """A real server stands for n1."""

@@ -38,12 +38,12 @@
   ansible.builtin.include_tasks: directories.yml
   when: quorate_steps.directories | length > 0
 
-# The tarball does not make it.
+# The tarball does not make it. A later run may name it in a setting, which is checked before any change.
 - name: Create the folder for logs
   ansible.builtin.command:
     argv: [install, --directory, --mode=750, --owner=quorate, --group=quorate, /var/log/quorate]
     creates: /var/log/quorate
-  when: quorate_steps.environment.values() | select('search', '/var/log/quorate/') | list | length > 0
+  when: quorate_unit == 'quorate'
 
 - name: Create the folder for the snapshot
   ansible.builtin.command:

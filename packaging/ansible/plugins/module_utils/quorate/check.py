@@ -42,7 +42,8 @@ def _warnings_of(log: str) -> dict[str, str]:
 
 def _ask(settings: dict[str, Any], overrides: dict[str, str], plugins_file: str) -> Verdict:
     """`settings` has any of an `environment`, and the texts of `plugins` and `limits`."""
-    environment = {**_BASE, **settings.get("environment", {}), **overrides, "ETCD_LOG_OUTPUTS": "stderr"}
+    environment = {**_BASE, **settings.get("environment", {}), **overrides, "ETCD_LOG_OUTPUTS": "stderr",
+                   "ETCD_ENABLE_LOG_ROTATION": "false"}
     if os.path.exists(plugins_file) and not environment.get("QUORATE_PLUGINS"):
         environment["QUORATE_PLUGINS"] = plugins_file
     shown = {}
