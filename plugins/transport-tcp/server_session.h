@@ -54,7 +54,7 @@ class ServerSession final : public SessionOf<plugin::Session>, private plugin::I
   void look() override;
   void read_on() override;
   void drop_unfinished() override;
-  bool is_uploading() const override { return ledger_.unasked() > requests_; }
+  bool is_uploading() const override { return ledger_.unasked() != 0; }
 
   void limit_unfinished();
   void set_in_turn(bool is_in_turn);

@@ -89,16 +89,15 @@ TEST_F(IntakeTest, WhoHasFinishedACallComesFirst) {
 
 TEST_F(IntakeTest, OthersPassASlowUploadButNotARequestThatWaitsForCore) {
   fill();
-  Client& has_turn = *clients_.back();
   Client& next = add();
   next.send(60'000);
   const auto look_for_half_a_second = [&] {
     for (int i = 0; i < 5; ++i) intake_.look(now_ += Intake::kPause);
   };
-  has_turn.waits_for_core = true;
+  for (const auto& client : clients_) client->waits_for_core = true;
   look_for_half_a_second();
   EXPECT_FALSE(next.is_read);
-  has_turn.waits_for_core = false;
+  clients_.front()->waits_for_core = false;  // it has no turn, but holds memory
   look_for_half_a_second();
   EXPECT_TRUE(next.is_read);
 }

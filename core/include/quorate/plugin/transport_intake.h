@@ -335,7 +335,10 @@ inline void Intake::look(uint64_t now_ns) {
   if (now_ns - looked_ns_ < kPause || waiting == 0) return;
   looked_ns_ = now_ns;
   update_budget();
-  if (++turn_looks_ > kLongTurnLooks && turn_ != nullptr && turn_->is_uploading()) is_held_up_ = true;
+  const auto holds_up = [this](const Client* c) {
+    return (c == turn_ || c->is_behind_) && c->is_uploading();
+  };
+  if (++turn_looks_ > kLongTurnLooks && std::ranges::any_of(read_, holds_up)) is_held_up_ = true;
   if (turn_looks_ > kSilentLooks) is_slow_ = true;
   const uint64_t pace = std::clamp(waiting * kPaceForEach, kLittle, kMostPace);
   std::vector<std::pair<Client*, bool>> silent;  // and whether for a whole silence
