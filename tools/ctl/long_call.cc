@@ -14,13 +14,12 @@ client::Status call_while_alive(const Context& context, const Arguments& argumen
                             {.timeout = client::kNoTimeout, .stop = stop.get_token()});
   });
   while (future.wait_for(std::chrono::milliseconds(250)) != std::future_status::ready) {
-    // A learner would answer Status, but refuses this, as it does the call itself.
-    pb::LeaseTimeToLiveResponse lease;
     pb::StatusResponse status;
-    client::Status alive = needs_leader
-                               ? context.try_call("Lease/LeaseTimeToLive", pb::LeaseTimeToLiveRequest(),
-                                                  lease, {.require_leader = true})
-                               : context.try_call("Maintenance/Status", pb::StatusRequest(), status);
+    client::Status alive =
+        context.try_call("Maintenance/Status", pb::StatusRequest(), status, {.require_leader = needs_leader});
+    // A learner refuses this, as it does the call itself, so only a voter can answer.
+    if (pb::LeaseTimeToLiveResponse ignored; needs_leader && status.islearner())
+      alive = context.try_call("Lease/LeaseTimeToLive", pb::LeaseTimeToLiveRequest(), ignored);
     if (alive.code != client::Code::kDeadlineExceeded && alive.code != client::Code::kUnavailable &&
         alive.code != client::Code::kFailedPrecondition)
       continue;
