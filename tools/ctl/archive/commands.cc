@@ -77,7 +77,8 @@ int run(const Arguments& arguments) {
     throw Failure(kBadArguments, "--snapshot-interval must be at least --interval");
   // What a shorter time does not cover is deleted at once.
   if (const std::string& retain = arguments.text("retain");
-      retain.ends_with('m') && to_uint(retain.substr(0, retain.size() - 1)).value_or(0) != 0)
+      schedule.retain_ns != 0 &&
+      retain.substr(std::min(retain.find_first_not_of("0123456789."), retain.size())) == "m")
     throw Failure(kBadArguments, "--retain=" + retain + " would mean minutes; write 30d for a month, or " +
                                      retain + "0s if you do mean minutes");
   if (schedule.retain_ns != 0 && schedule.retain_ns < schedule.interval_ns)
