@@ -43,7 +43,9 @@
   ansible.builtin.command:
     argv: [install, --directory, --mode=750, --owner=quorate, --group=quorate, /var/log/quorate]
     creates: /var/log/quorate
-  when: quorate_unit == 'quorate'
+  when: >-
+    (quorate_steps.package | length > 0 and not quorate_is_backup | bool)
+    or quorate_steps.environment.values() | select('search', '/var/log/quorate/') | list | length > 0
 
 - name: Create the folder for the snapshot
   ansible.builtin.command:
