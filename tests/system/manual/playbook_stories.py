@@ -443,7 +443,80 @@ class NewSite(Story):
         self.check_backup(timeline=2)
 
 
-STORIES = {"first-years": FirstYears, "by-hand": ByHand, "new-site": NewSite}
+class OldSite(NewSite):
+    """The last release's `setup` and playbooks make three members, the backup service, and a standby with the tarball.
+
+    The site then follows docs/operate/upgrading.md while an application writes.
+    """
+
+    STEPS = ["create", "check_the_settings", "upgrade", "take_root_away", "check_the_copies"]
+
+    def choose(self, release):
+        site = self.site
+        site.set_variables(quorate_package=site.package(release, ".deb"))
+        site.set_variables("s1", quorate_package=site.package(release, ".tar.gz"))
+
+    def at_standby(self, command):
+        return self.site.admin(f"ETCDCTL_ENDPOINTS=https://10.0.4.4:2379 {command}")
+
+    def create(self):
+        site = self.site
+        *self.members, self.standby, self.backup = [site.add_machine(f"10.0.4.{i}") for i in range(1, 6)]
+        shutil.rmtree(site.files, ignore_errors=True)
+        site.desk.sh("dpkg --install old/*.deb")
+        site.desk.sh("quoratectl setup n1=10.0.4.1 n2=10.0.4.2 n3=10.0.4.3 --backup=10.0.4.5")
+        site.set_variables(ansible_user="root", quorate_package=site.package("old", ".deb"))
+        site.play(DEPLOY + " -e quorate_create=main")
+        self.add_application()
+        site.admin("quoratectl setup --standby=dr s1=10.0.4.4")
+        self.choose("old")
+        assert "Role: following" in site.play(DEPLOY + " -e quorate_create=dr")
+        assert (self.standby.root / "etc/quorate/member/root-password").exists()
+
+    def check_the_settings(self):
+        for machine in self.members:
+            shutil.copy(next((self.site.desk.home / "new").glob("*.deb")), machine.home)
+            assert "The configuration is valid" in machine.sh(block("upgrading.md", "new=$(mktemp"))
+
+    def upgrade(self):
+        site = self.site
+        site.desk.sh("dpkg --install new/*.deb")
+        self.choose("new")
+        site.play(block("upgrading.md", DEPLOY))
+        new = re.search(r"_(.*)_", site.package("new", ".deb"))[1]
+        assert site.check_healthy().count(f" {new} ") == 3
+        assert f" {new} " in self.at_standby("quoratectl status")
+        assert new in self.backup.sh("/proc/$(systemctl show --value -p MainPID quorate-backup)/exe version")
+        assert (self.standby.root / "var/log/quorate").is_dir()
+
+    def take_root_away(self):
+        site, before = self.site, processes([*self.members, self.standby])
+        site.admin("quoratectl setup")
+        site.play()
+        assert not (self.standby.root / "etc/quorate/member/root-password").exists()
+        for role in ("backup", "standby"):
+            site.admin(block("upgrading.md", f"quoratectl role add quorate:{role}"))
+        self.check_without_root(self.backup, "quorate-backup", "quorate:backup")
+        self.check_without_root(self.standby, "standby-dr", "quorate:standby")
+        assert before == processes([*self.members, self.standby])
+        site.changes_nothing()
+
+    def check_the_copies(self):
+        site = self.site
+        written = list(site.writer.keys)
+        self.check_backup(timeline=1)
+
+        def check_standby():
+            assert "Role: following" in self.at_standby("quoratectl standby status")
+            keys = self.at_standby("quoratectl get /app/log/ --prefix --keys-only --consistency=s").split()
+            assert keys[:len(written)] == written
+
+        eventually(check_standby)
+        site.stop_writing()
+        self.check_kept()
+
+
+STORIES = {"first-years": FirstYears, "by-hand": ByHand, "new-site": NewSite, "old-site": OldSite}
 
 
 def main(stories):
