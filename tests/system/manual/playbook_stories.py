@@ -482,7 +482,7 @@ class OldSite(NewSite):
         site = self.site
         site.desk.sh("dpkg --install new/*.deb")
         self.choose("new")
-        site.play(block("upgrading.md", DEPLOY))
+        site.play(block("upgrading.md", DEPLOY) + " -e quorate_consent=downtime")  # the standby has one member
         new = re.search(r"_(.*)_", site.package("new", ".deb"))[1]
         assert site.check_healthy().count(f" {new} ") == 3
         assert f" {new} " in self.at_standby("quoratectl status")
@@ -507,7 +507,8 @@ class OldSite(NewSite):
         self.check_backup(timeline=1)
 
         def check_standby():
-            assert "Role: following" in self.at_standby("quoratectl standby status")
+            status = self.at_standby("quoratectl standby status")
+            assert re.match("Role: +following", status) and "Problem:" not in status, status
             keys = self.at_standby("quoratectl get /app/log/ --prefix --keys-only --consistency=s").split()
             assert keys[:len(written)] == written
 
