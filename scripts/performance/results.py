@@ -38,14 +38,15 @@ class Workload:
         return f"{self.value(figure, 0)} / {self.value(figure, server)}"
 
     def factor(self, figure: str, server: int = 1) -> float | None:
-        cell = self._cell(figure, "ratios", server)
-        return cell["geometric_mean"] if cell else None
+        """The ratio of the pair's two figures, so that the columns of a row agree."""
+        base, own = self.median(figure, 0), self.median(figure, server)
+        return own / base if base and own else None
 
     def ratio(self, figure: str, server: int = 1, with_range: bool = True) -> str:
-        cell = self._cell(figure, "ratios", server)
-        if not cell:
+        cell, factor = self._cell(figure, "ratios", server), self.factor(figure, server)
+        if not cell or not factor:
             return MISSING
-        text = f"{number(cell['geometric_mean'])}x"
+        text = f"{number(factor)}x"
         low, high = number(cell["min"]), number(cell["max"])
         return f"{text} ({low}-{high})" if with_range and low != high else text
 

@@ -168,6 +168,13 @@ def headlines(folder: Path) -> str:
                   for run, name, server, label in rows))
 
 
+def join(folder: Path) -> str:
+    w = Workload(folder, "large-store", "large-store")
+    return (f"With 1.5 GB of data, a new member joins in {w.value('join_s')} s, and on etcd in "
+            f"{w.value('join_s', 0)} s. Meanwhile, writes stall for {w.value(STALL)} ms, and on etcd for "
+            f"{w.value(STALL, 0)} ms.")
+
+
 def commands(_: Path) -> str:
     return table(["Run", "Arguments of `quorate-bench compare`"],
                  ([f"`{name}`", f"`{' '.join(run.arguments('ETCD'))}`"] for name, run in RUNS.items()))
@@ -202,5 +209,5 @@ def advantages(folder: Path) -> dict[str, float]:
 
 def all_tables(folder: Path) -> dict[str, str]:
     makers = (machine, throughput, footprint, latency, pauses, large_store, ceiling, lists, index_records, many_keys,
-              large_cluster, engines, commands, headlines)
+              large_cluster, engines, commands, headlines, join)
     return {make.__name__.replace("_", "-"): make(folder) for make in makers}

@@ -16,7 +16,7 @@ with open(here / "calls", "a") as calls:
 if flags["--workloads"] == "large-store" and (here / "fails").exists():
     sys.exit(2)
 rate = {"id": "ops_per_s", "values": [{"median": 1000 * n} for n in (1, 4.2, 0.5, 1)],
-        "ratios": [None] + [{"geometric_mean": r, "min": r / 2, "max": r * 2} for r in (4.2, 0.5, 1)]}
+        "ratios": [None] + [{"geometric_mean": r * 1.5, "min": r / 2, "max": r * 2} for r in (4.2, 0.5, 1)]}
 warnings = ["round 1: the machine is busy"] if (here / "busy").exists() else []
 workloads = [{"name": name, "figures": [rate], "warnings": warnings, "finished_rounds": [3]}
              for name in flags["--workloads"].split(",")]
