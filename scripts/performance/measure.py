@@ -95,7 +95,8 @@ def main() -> int:
     def path(text: str) -> Path:
         return Path(text).absolute()
 
-    parser.add_argument("etcd", type=lambda text: path(shutil.which(text) or text), help="the etcd to compare with")
+    parser.add_argument("etcd", type=lambda text: path(shutil.which(text) or text),
+                        help="the etcd to compare with, with its etcdutl beside it")
     parser.add_argument("--bin", type=path, default=ROOT / "build/release/bin", help="has quorate and quorate-bench")
     parser.add_argument("--out", type=path, default=ROOT / "build/performance", help="keeps the results")
     parser.add_argument("--work-dir", type=path, default="/var/tmp", help="on the disk that the servers use")
