@@ -1,7 +1,7 @@
 // What an open page takes of its user's limits, and adds to the audit log.
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import type { Page } from "playwright-core";
+import type { Page, Request } from "playwright-core";
 
 import { click, go, logIn, shows, withPage } from "./support/browser";
 import { Cluster } from "./support/cluster";
@@ -13,6 +13,7 @@ export function costTests() {
     const keys = Array.from({ length: 20 * 60 }, (_, i) => `/app/wide/${10 + (i % 20)}/${i}`);
     await cluster.first.putAll(keys);
     await cluster.first.put("/app/large", "x".repeat(100_000));
+    await cluster.first.call("lease/grant", { ID: 1, TTL: 3600 });
     await cluster.first.addUser("alice", [["/app/", "/app0"]]);
     await cluster.first.enableAuth();
   });
@@ -51,6 +52,27 @@ export function costTests() {
       await shows(page, "Your roles do not let you read such a key");
       assert.deepEqual(await polledRanges(page), []);
       await Promise.all([page.waitForRequest("**/kv/range"), click(page, "Refresh")]);
+    }));
+
+  it("does not take the wait of a lease's call for its cost", () =>
+    open("cluster", async (page) => {
+      // To the page, each call takes a minute. A pause that grew with that would outlast the waits below.
+      await page.route("**/lease/*", async (route) => {
+        await page.evaluate(() => {
+          const now = Date.now.bind(Date);
+          Date.now = () => now() + 60_000;
+        });
+        await route.continue();
+      });
+      const thrice = async (isWanted: (request: Request) => boolean) => {
+        for (let i = 0; i < 3; i++) await page.waitForRequest(isWanted);
+      };
+      await Promise.all([
+        thrice((request) => request.url().endsWith("lease/leases")),
+        thrice((request) => request.postData() === '{"ID":"1","keys":true}'),
+        go(page, "#/leases"),
+      ]);
+      await page.unrouteAll({ behavior: "wait" });
     }));
 
   it("finishes a level although the user's limit refuses some of its calls", () =>

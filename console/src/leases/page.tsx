@@ -13,14 +13,17 @@ import { findLeases, type Found, listLeases, PAGE_LEASES, parseId, readKeys, rea
 const POLL_MS = 3000;
 const PAGE_KEYS = 200;
 
-/** The API cannot divide a list into pages. A longer one is read less often, so that its cost does not grow. */
-const listPause = (list: unknown[]) => Math.max(50 * list.length, 5000);
+/**
+ * The API cannot divide a list into pages. A longer one is read less often, so that its cost does not grow. The time
+ * that a read takes says little of its cost, because it waits behind the calls of all rows.
+ */
+const AS_LIST = { everyMs: (list: unknown[]) => Math.max(50 * list.length, 5000), isCheap: true };
 
 /** The time is shown as it was read. Counting it down would end leases that are renewed, or that an outage extends. */
 function useLease(id: string) {
   const term = useLoad((signal) => readTerm(id, signal), { everyMs: POLL_MS, isCheap: true });
   const hasEnded = term.data !== undefined && term.data.leftSeconds === undefined;
-  return { term, keys: useLoad((signal) => readKeys(id, signal), { everyMs: listPause, version: hasEnded }) };
+  return { term, keys: useLoad((signal) => readKeys(id, signal), { ...AS_LIST, version: hasEnded }) };
 }
 
 function TimeLeft({ term: { leftSeconds: left, grantedSeconds } }: { term: Term }) {
@@ -82,7 +85,7 @@ function LeaseTable(props: { title: string; leases: Found["leases"]; children: R
 function AllLeases({ page: parameter }: { page?: string }) {
   const denied = "Listing the leases needs permission to read all of their keys. Search for a key to find its lease.";
   return (
-    <Await loaded={useLoad(listLeases, { everyMs: listPause })} denied={denied}>
+    <Await loaded={useLoad(listLeases, AS_LIST)} denied={denied}>
       {(ids) => {
         const page = pageOf(parameter, PAGE_LEASES, ids.length);
         const leases = ids.slice(page * PAGE_LEASES, (page + 1) * PAGE_LEASES).map((id) => ({ id }));
