@@ -1,7 +1,7 @@
 // Every view at once, while its data changes, the quorum is lost, and its member hangs. Nobody clicks.
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { Page, Request } from "playwright-core";
+import type { Page, Request, Response } from "playwright-core";
 
 import { hasTexts, shows, withPage } from "./support/browser";
 import { type Member, withCluster } from "./support/cluster";
@@ -51,6 +51,13 @@ function withViews(url: string, views: string[], body: (pages: Map<string, Page>
 const notice = (page: Page) => page.getByRole("alert");
 const liveState = (page: Page) => page.locator(".toolbar [role=status]");
 
+/** Waits for a failed read of each row's time. */
+function eachTermIsRefused(page: Page): Promise<unknown> {
+  const isRefused = (ID: string) => (response: Response) =>
+    !response.ok() && response.request().postData() === JSON.stringify({ ID });
+  return Promise.all(Array.from({ length: LEASES }, (_, i) => page.waitForResponse(isRefused(`${i + 1}`))));
+}
+
 export function outageTests() {
   it("never passes old data off as current", (test) =>
     withCluster({ size: 2 }, async ({ first, members: [, other] }) => {
@@ -68,6 +75,10 @@ export function outageTests() {
 
         await inEach("shows its data", (page, view) => shows(page, VIEWS[view]?.[0] ?? ""));
         await hasTexts(liveState(live), ["Live"]);
+        await leases
+          .locator(".time-left")
+          .nth(LEASES - 1)
+          .waitFor();
         await change(first);
         await inEach("shows a change from outside", (page, view) => shows(page, VIEWS[view]?.[1] ?? ""));
 
@@ -76,11 +87,14 @@ export function outageTests() {
           shows(page, view === "cluster" ? "The cluster has no leader" : /out of date\. No leader.* was read at \d/),
         );
         await test.test("leases neither counts down nor links to the dead member", async () => {
-          await leases.getByText("No leader").first().waitFor();
-          assert.equal(await notice(leases).getByRole("link").count(), 0);
+          await notice(leases)
+            .filter({ hasText: "No leader", hasNot: leases.getByRole("link") })
+            .waitFor();
           const times = () => leases.locator(".time-left").allInnerTexts();
+          await eachTermIsRefused(leases);
           const before = await times();
-          for (let i = 0; i < 2; i++) await leases.waitForResponse("**/lease/leases");
+          assert.equal(before.length, LEASES);
+          for (let i = 0; i < 2; i++) await eachTermIsRefused(leases);
           assert.deepEqual(await times(), before);
         });
         await other.start();
