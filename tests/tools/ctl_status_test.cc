@@ -432,6 +432,13 @@ TEST(Learners, ACompactionEndsIfOnlyALearnerAnswers) {
   await_status(cluster[0].endpoint(), "learner");
   const std::string endpoints = cluster[1].endpoint() + ",127.0.0.1:" + std::to_string(free_port());
   EXPECT_EQ(run(command_for(endpoints, "compaction --physical 1"), kWait).code, 1);
+
+  // Without credentials, the learner does not say that it is one.
+  for (const char* line : {"user add root:pw", "user grant-role root root", "auth enable"})
+    ASSERT_EQ(run(command_for(cluster[0].endpoint(), line)).code, 0) << line;
+  ASSERT_TRUE(wait_until(
+      kWait, [&] { return run(command_for(cluster[1].endpoint(), "endpoint status")).code != 0; }));
+  EXPECT_EQ(run(command_for(endpoints, "compaction 1"), kWait).code, 1);
 }
 
 TEST(MemberNames, PromoteMoveLeaderAndRemoveTakeThem) {

@@ -4,6 +4,14 @@
 #include <stop_token>
 
 namespace quorate::ctl {
+namespace {
+
+bool is_alive(const client::Status& probe) {
+  return probe.code != client::Code::kDeadlineExceeded && probe.code != client::Code::kUnavailable &&
+         probe.code != client::Code::kFailedPrecondition;
+}
+
+}  // namespace
 
 client::Status call_while_alive(const Context& context, const Arguments& arguments, std::string_view method,
                                 const Message& request, Message& response, bool needs_leader) {
@@ -17,12 +25,11 @@ client::Status call_while_alive(const Context& context, const Arguments& argumen
     pb::StatusResponse status;
     client::Status alive =
         context.try_call("Maintenance/Status", pb::StatusRequest(), status, {.require_leader = needs_leader});
+    const bool may_be_learner = alive.ok() ? status.islearner() : is_alive(alive);
     // A learner refuses this, as it does the call itself, so only a voter can answer.
-    if (pb::LeaseTimeToLiveResponse ignored; needs_leader && status.islearner())
+    if (pb::LeaseTimeToLiveResponse ignored; needs_leader && may_be_learner)
       alive = context.try_call("Lease/LeaseTimeToLive", pb::LeaseTimeToLiveRequest(), ignored);
-    if (alive.code != client::Code::kDeadlineExceeded && alive.code != client::Code::kUnavailable &&
-        alive.code != client::Code::kFailedPrecondition)
-      continue;
+    if (is_alive(alive)) continue;
     stop.request_stop();
     const client::Status stopped = future.get();
     alive.outcome_unknown = stopped.outcome_unknown;
