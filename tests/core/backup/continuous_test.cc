@@ -285,6 +285,7 @@ TEST_F(Continuous, MistakesAreNamed) {
       {{"run", "--retain=week"}, "such as 12h or 7d"},
       {{"run", "--retain=3m"}, "write 30d for a month, or 3m0s"},
       {{"run", "--retain=1.5m"}, "would mean minutes"},
+      {{"run", "--retain=+3m"}, "would mean minutes"},
       {{"run", "--retain=3m0s", "--command-timeout=200ms"}, "cannot connect to"},
       {{"run", "--to=https://example.org/bucket"}, "s3://BUCKET/PREFIX"},
       {{"run", "--key-file=" + folder_ / "short"}, "at least 32 bytes"},

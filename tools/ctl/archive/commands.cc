@@ -78,7 +78,7 @@ int run(const Arguments& arguments) {
   // What a shorter time does not cover is deleted at once.
   if (const std::string& retain = arguments.text("retain");
       schedule.retain_ns != 0 &&
-      retain.substr(std::min(retain.find_first_not_of("0123456789."), retain.size())) == "m")
+      retain.substr(std::min(retain.find_first_not_of("+0123456789."), retain.size())) == "m")
     throw Failure(kBadArguments, "--retain=" + retain + " would mean minutes; write 30d for a month, or " +
                                      retain + "0s if you do mean minutes");
   if (schedule.retain_ns != 0 && schedule.retain_ns < schedule.interval_ns)
