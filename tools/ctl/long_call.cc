@@ -25,6 +25,7 @@ client::Status call_while_alive(const Context& context, const Arguments& argumen
     pb::StatusResponse status;
     client::Status alive =
         context.try_call("Maintenance/Status", pb::StatusRequest(), status, {.require_leader = needs_leader});
+    // A member that refuses Status, as it does without credentials, has not said what it is.
     const bool may_be_learner = alive.ok() ? status.islearner() : is_alive(alive);
     // A learner refuses this, as it does the call itself, so only a voter can answer.
     if (pb::LeaseTimeToLiveResponse ignored; needs_leader && may_be_learner)
