@@ -700,6 +700,8 @@ TEST(Downgrade, EveryTargetIsUnsupported) {
     const grpc::Status status = caller.call("Downgrade", request).status;
     return std::to_string(status.error_code()) + " " + status.error_message();
   };
+  // etcd serves clients before it has decided the cluster's version.
+  ASSERT_TRUE(wait_until(Millis(30000), [&] { return !error_of(0, "3.4").starts_with("9 "); }));
   for (int action : {0, 1}) {
     for (const char* version : {"3.4", "3.4.1", "3.8.0-rc.1"})
       EXPECT_EQ(error_of(action, version), "3 etcdserver: invalid downgrade target version") << version;
