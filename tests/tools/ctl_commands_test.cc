@@ -109,6 +109,12 @@ TEST(Mistakes, AnEndpointThatIsDownIsNamed) {
   }
 }
 
+TEST(Mistakes, ACallWithoutALimitNamesWhyItsLoginFailed) {
+  const std::string endpoint = unused_endpoint();
+  EXPECT_PRED2(has, outcome(endpoint, "--user=root:pw compaction 1"),
+               "1 Error: context deadline exceeded: cannot connect to " + endpoint);
+}
+
 TEST(Parser, ReadsGoFlagSyntax) {
   const ctl::Arguments arguments =
       ctl::parse(ctl::v3_program(), {"--endpoints", "a:1, b:2", "--limit=2", "--password", "--hex", "g",
