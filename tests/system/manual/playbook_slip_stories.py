@@ -109,7 +109,7 @@ class OlderFolder(Slips):
         site = self.site
         for machine in self.source:
             machine.sh("rm -f /etc/quorate/*/.folder-state.json")
-        site.fails("error that it lacked when the run began.*has fenced this cluster",
+        site.fails("error that it lacked when the run began.*has replaced and sealed this cluster",
                    DEPLOY.replace("quorate-cluster", "older") + " -e quorate_timeout=20")
         site.play()
 
