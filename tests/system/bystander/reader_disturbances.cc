@@ -18,6 +18,9 @@ class SlowLink {
  public:
   SlowLink(uint16_t target, int64_t bytes_per_second)
       : listener_(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
+    // free_port() also returns ports whose last connections are in TIME_WAIT.
+    const int reuse = 1;
+    setsockopt(listener_, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof reuse);
     const sockaddr_in own = loopback(port_);
     require(bind(listener_, reinterpret_cast<const sockaddr*>(&own), sizeof own) == 0 &&
                 listen(listener_, 1) == 0,
