@@ -72,7 +72,7 @@ export function costTests() {
         thrice((request) => request.postData() === '{"ID":"1","keys":true}'),
         go(page, "#/leases"),
       ]);
-      await page.unrouteAll({ behavior: "wait" });
+      await page.unrouteAll({ behavior: "ignoreErrors" });
     }));
 
   it("finishes a level although the user's limit refuses some of its calls", () =>

@@ -55,7 +55,7 @@ export async function withPage(url: string, body: (page: Page) => Promise<void>,
     assert.deepEqual(problems, []);
     assert.equal(await page.locator("main").evaluate((main) => main.scrollWidth - main.clientWidth), 0);
   } catch (error) {
-    console.error(`The page shows:\n${await page.locator("body").innerText()}\n`, problems);
+    console.error(`The page shows:\n${await page.locator("body").innerText().catch(String)}\n`, problems);
     throw error;
   } finally {
     await context.close();

@@ -5,7 +5,7 @@ import { Agent, type IncomingHttpHeaders, request } from "node:http";
 import { text } from "node:stream/consumers";
 
 import { type Bytes, toBase64 } from "../../src/lib/bytes";
-import { freePorts, Process, QUORATE, QUORATECTL, run } from "./process";
+import { freePorts, Process, QUORATE, QUORATECTL, run, WAIT_MS } from "./process";
 
 export const PASSWORD = "correct horse";
 
@@ -21,9 +21,16 @@ const agent = new Agent({ keepAlive: true });
 /** A POST if there is a body. Unlike fetch, this can set any header. */
 export function http(url: string, headers: Record<string, string> = {}, body?: object): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
-    request(url, { method: body ? "POST" : "GET", headers, agent }, (response) => {
-      text(response).then((body) => resolve({ status: response.statusCode, headers: response.headers, body }), reject);
-    })
+    request(
+      url,
+      { method: body ? "POST" : "GET", headers, agent, signal: AbortSignal.timeout(WAIT_MS) },
+      (response) => {
+        text(response).then(
+          (body) => resolve({ status: response.statusCode, headers: response.headers, body }),
+          reject,
+        );
+      },
+    )
       .on("error", reject)
       .end(body && JSON.stringify(body));
   });

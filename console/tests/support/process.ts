@@ -49,8 +49,7 @@ export function freePorts(count: number): Promise<number[]> {
 export class Process {
   stdout = "";
   stderr = "";
-  /** The exit code, or null after a signal. */
-  readonly ended: Promise<number | null>;
+  private readonly ended: Promise<number | null>;
   private readonly child: ChildProcess;
 
   constructor(command: string[]) {
@@ -77,11 +76,17 @@ export class Process {
 
   stop(signal: NodeJS.Signals = "SIGKILL"): Promise<number | null> {
     this.child.kill(signal);
-    return this.ended;
+    return this.waitForExit();
+  }
+
+  /** Returns the exit code, or null after a signal. A program that does not end in time is killed. */
+  waitForExit(): Promise<number | null> {
+    const timer = setTimeout(() => this.child.kill("SIGKILL"), WAIT_MS);
+    return this.ended.finally(() => clearTimeout(timer));
   }
 }
 
 export async function run(...command: string[]): Promise<{ code: number | null; stdout: string; stderr: string }> {
   const process = new Process(command);
-  return { code: await process.ended, stdout: process.stdout, stderr: process.stderr };
+  return { code: await process.waitForExit(), stdout: process.stdout, stderr: process.stderr };
 }
