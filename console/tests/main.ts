@@ -1,4 +1,5 @@
-// All tests run in one process, so that they share one browser. QUORATE_SUITES=keys,usage selects some.
+// All tests run in one process, so that they share one browser. QUORATE_SUITES=keys,usage selects some, and
+// QUORATE_SKIP_SUITES leaves some out.
 import { after, describe } from "node:test";
 
 import { accessTests } from "./access_test";
@@ -24,6 +25,9 @@ import { servingTests } from "./serving_test";
 import { closeBrowser } from "./support/browser";
 import { usageTests } from "./usage_test";
 import { valuesTests } from "./values_test";
+
+/** Playwright has no time limit for some calls, such as `evaluate`. This one names the test that hangs in them. */
+const SUITE_MS = 900_000;
 
 const SUITES = {
   values: valuesTests,
@@ -53,6 +57,7 @@ const SUITES = {
 describe("console", () => {
   after(closeBrowser);
   for (const [name, suite] of Object.entries(SUITES)) {
-    if (process.env.QUORATE_SUITES?.split(",").includes(name) ?? true) describe(name, suite);
+    if (process.env.QUORATE_SKIP_SUITES?.split(",").includes(name)) continue;
+    if (process.env.QUORATE_SUITES?.split(",").includes(name) ?? true) describe(name, { timeout: SUITE_MS }, suite);
   }
 });

@@ -59,7 +59,7 @@ function eachTermIsRefused(page: Page): Promise<unknown> {
 }
 
 export function outageTests() {
-  it("never passes old data off as current", (test) =>
+  it("never passes old data off as current", () =>
     withCluster({ size: 2 }, async ({ first, members: [, other] }) => {
       assert(other);
       await first.put("/app/a", "first value");
@@ -67,11 +67,12 @@ export function outageTests() {
       await withViews(first.url, Object.keys(VIEWS), async (pages) => {
         const [leases, live] = [pages.get("leases"), pages.get("keys?prefix=/app/&view=live")];
         assert(leases && live);
+        // The first failure ends the test, because each later check would use up its own time limit.
         const inEach = async (what: string, check: (page: Page, view: string) => Promise<unknown>) => {
           for (const [view, page] of pages)
-            await test.test(`${view} ${what}`, async () => void (await check(page, view)));
+            await check(page, view).catch((cause: unknown) => assert.fail(`${view} never ${what}: ${String(cause)}`));
         };
-        const catchesUp = (page: Page) => notice(page).waitFor({ state: "detached" });
+        const catchesUp = (page: Page) => notice(page).first().waitFor({ state: "detached" });
 
         await inEach("shows its data", (page, view) => shows(page, VIEWS[view]?.[0] ?? ""));
         await hasTexts(liveState(live), ["Live"]);
@@ -86,17 +87,16 @@ export function outageTests() {
         await inEach("names the lost quorum", (page, view) =>
           shows(page, view === "cluster" ? "The cluster has no leader" : /out of date\. No leader.* was read at \d/),
         );
-        await test.test("leases neither counts down nor links to the dead member", async () => {
-          await notice(leases)
-            .filter({ hasText: "No leader", hasNot: leases.getByRole("link") })
-            .waitFor();
-          const times = () => leases.locator(".time-left").allInnerTexts();
-          await eachTermIsRefused(leases);
-          const before = await times();
-          assert.equal(before.length, LEASES);
-          for (let i = 0; i < 2; i++) await eachTermIsRefused(leases);
-          assert.deepEqual(await times(), before);
-        });
+        // Leases neither counts down nor links to the dead member.
+        await notice(leases)
+          .filter({ hasText: "No leader", hasNot: leases.getByRole("link") })
+          .waitFor();
+        const times = () => leases.locator(".time-left").allInnerTexts();
+        await eachTermIsRefused(leases);
+        const before = await times();
+        assert.equal(before.length, LEASES);
+        for (let i = 0; i < 2; i++) await eachTermIsRefused(leases);
+        assert.deepEqual(await times(), before);
         await other.start();
         await inEach("catches up with the quorum", (page, view) =>
           view === "cluster" ? shows(page, /^leader$/) : catchesUp(page),
@@ -113,12 +113,11 @@ export function outageTests() {
           await inEach("says that the member hangs", (page) =>
             shows(page, /out of date\. The member (has not responded|does not respond).* was read at \d/),
           );
-          await test.test("live is not green", () => hasTexts(liveState(live), ["Out of date"]));
-          await test.test("calls that hang leave connections to others, and end", async () => {
-            await notice(leases).getByRole("link", { name: other.name }).waitFor();
-            await eventually(() => assert(ended > 0 && open.size > 0));
-            assert(open.size <= 3, `${open.size} calls are open`);
-          });
+          await hasTexts(liveState(live), ["Out of date"]);
+          // Calls that hang leave connections to others, and end.
+          await notice(leases).getByRole("link", { name: other.name }).waitFor();
+          await eventually(() => assert(ended > 0 && open.size > 0));
+          assert(open.size <= 3, `${open.size} calls are open`);
         });
         await inEach("catches up with the member", catchesUp);
         await eventually(() => first.put("/app/last", "v"));
