@@ -6,6 +6,8 @@ find_program(QUORATE_GOLD ld.gold)
 function(quorate_add_test_job name seconds)
   if(QUORATE_SANITIZE)
     math(EXPR seconds "${seconds} * 5")
+  else()  # A limit only ends a hang, and a shared machine can be three times as slow as usual.
+    math(EXPR seconds "${seconds} * 3")
   endif()
   math(EXPR seconds "${seconds} * ${QUORATE_TIMEOUT_FACTOR}")
   string(REGEX REPLACE "\\..*" "" folder ${name})

@@ -22,7 +22,7 @@ add_dependencies(test_manual auth-freeze late_clock hasty_clock auth-file auth-p
 # Debian's Python has the library cryptography, which comes with ansible-core.
 foreach(name playbook_plan playbook_slips playbook_members playbook_variables playbook_site playbook_limits
     playbook_users playbook_effects)
-  quorate_add_test_job(manual.${name} 1500 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py
+  quorate_add_test_job(manual.${name} 600 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py
     ${PROJECT_BINARY_DIR})
 endforeach()
 foreach(name slips safeguards setup vendor spiffe paper steps sqlite recipes)
