@@ -55,7 +55,8 @@ endfunction()
 # quorate_add_tests(<folder> [TIMEOUT seconds] [LIBRARIES lib ...] [DEPENDS target ...] [OPTIMISED] [GRPC_PCH]
 #                   [WAITS] [SHARDS n] [ALONE pattern ...] [SMALL_MACHINE])
 #
-# One test binary from every .cc of the calling folder, and the jobs that run it. TIMEOUT applies to each job.
+# One test binary from every .cc of the calling folder, and the jobs that run it. TIMEOUT applies to each job, and
+# quorate_add_test_job multiplies it.
 #   WAITS          the tests wait on a real clock; other folders yield the CPU to them, and get three times TIMEOUT
 #   SHARDS         the cases are dealt out to so many jobs
 #   ALONE          these cases measure time or memory, and run beside no other job
