@@ -111,8 +111,10 @@ TEST_F(SendHelperTest, EveryByteArrivesOnceAndInOrder) {
       return !is_right || r.got == r.sent;
     }));
     EXPECT_TRUE(is_right);
-    EXPECT_EQ(r.session->connection->queued_bytes(), 0u);
   }
+  // A connection reports a backlog while much is queued for the others, and until the loop has learnt what
+  // the helper sent.
+  for (Reader& r : readers) ASSERT_TRUE(until([&] { return r.session->connection->queued_bytes() == 0; }));
 }
 
 TEST(SendHelper, AJobIsDoneOnceByEitherSide) {
